@@ -3,7 +3,7 @@ import "../src/thread-pool.ts";
 import { readCommandLine } from "@bulrush/runtime";
 import { runCleanup, runHandOver } from "../src/cleanup/cleanup.ts";
 import { DEFAULT_CONFIG_FILE } from "../src/config/local-settings.ts";
-import { runDaemon } from "../src/daemon.ts";
+import { runAgent } from "../src/daemon.ts";
 
 const HELP = `Usage: bulrush-agent [cleanup | hand-over] [--config-file PATH]
 
@@ -41,4 +41,4 @@ const options = { env: process.env, configFile };
 // The commands do not call exit(), which could truncate their output on a pipe.
 if (command !== undefined)
   process.exitCode = await (command === "cleanup" ? runCleanup : runHandOver)(options, console);
-else process.exit(await runDaemon(options));
+else process.exit(await runAgent(options));

@@ -50,7 +50,7 @@ const STOP_TIMEOUT_MS = 10_000;
  * The health server starts next, so that probes can report invalid settings. These are reread every second until they
  * are corrected. Components stop in reverse order.
  */
-export async function runDaemon(options: ProcessOptions): Promise<number> {
+export async function runAgent(options: ProcessOptions): Promise<number> {
   tuneForStartup();
   extendConnectTimeout();
   const clock = systemClock({ keepAlive: true });

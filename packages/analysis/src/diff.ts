@@ -3,4 +3,4 @@ export { withPossiblePeers } from "./connectivity/possible-peers.ts";
 export { compareStates } from "./diff/compare.ts";
 export type { Comparison, FlowChange, SideChange } from "./diff/comparison.ts";
 export type { Input } from "./peers/cluster.ts";
-export type { Member } from "./peers/parties.ts";
+export type { PartyMember } from "./peers/parties.ts";

@@ -2,7 +2,7 @@
 import { parseArgs } from "node:util";
 import { messageOf } from "@bulrush/base";
 import { programVersion } from "@bulrush/base/version";
-import { runDaemon } from "../src/daemon.ts";
+import { runBgp } from "../src/daemon.ts";
 
 const HELP = `Usage: bulrush-bgp [--help | --version]
 
@@ -26,7 +26,7 @@ try {
   const { values } = parseArgs({ options: { help: { type: "boolean", short: "h" }, version: { type: "boolean" } } });
   if (values.help === true) console.log(HELP);
   else if (values.version === true) console.log(programVersion());
-  else process.exit(await runDaemon(process.env));
+  else process.exit(await runBgp(process.env));
 } catch (error) {
   console.error(`${messageOf(error)}\nTry bulrush-bgp --help`);
   process.exit(2);

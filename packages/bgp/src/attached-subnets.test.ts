@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { must } from "@bulrush/base";
 import { hostNetworkOf, ORIGINS } from "./attached-subnets.ts";
 import type { HostNetwork } from "./config/cluster.ts";
-import { render } from "./config/render.ts";
+import { renderBirdConfig } from "./config/render.ts";
 import { node } from "./testing/resources.ts";
 
 const mac = "02:00:00:00:00:01";
@@ -54,6 +54,6 @@ test("a node is a neighbor only if its longest route has no gateway", () => {
   const updates = [1, 2, 130].map((id) => node(id, { ipv4Address: `192.0.2.${id}/32` }));
   const routes = ["192.0.2.0/24 eth0", "192.0.2.128/25 eth0 192.0.2.9", "192.0.0.0/16 eth0 192.0.2.9"];
   const network = networkOf(["192.0.2.1/32 eth0"], routes);
-  const { text } = render({ node: "n1", updates, network, password: () => undefined, working: {} });
+  const { text } = renderBirdConfig({ node: "n1", updates, network, password: () => undefined, working: {} });
   assert.deepEqual(must(text, "a configuration").match(/[\d.]+(?=%'eth0' onlink)/g), ["192.0.2.2"]);
 });

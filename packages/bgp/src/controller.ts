@@ -5,7 +5,7 @@ import { bgpReport } from "@bulrush/proto";
 import { fieldsOf, type JsonObject } from "@bulrush/model";
 import type { HealthAggregator, HealthReporter } from "@bulrush/runtime";
 import type { HostNetwork } from "./config/cluster.ts";
-import { render } from "./config/render.ts";
+import { renderBirdConfig } from "./config/render.ts";
 import type { Context } from "./context.ts";
 import { readHostNetwork } from "./host-network.ts";
 import { Readiness } from "./readiness.ts";
@@ -97,7 +97,7 @@ export class Controller {
     if (updates === undefined || this.#network === undefined) return;
     try {
       const input = { node, updates, network: this.#network, working: this.#working };
-      const desired = secrets.track((password) => render({ ...input, password }));
+      const desired = secrets.track((password) => renderBirdConfig({ ...input, password }));
       // A new working version can end a conflict with another resource.
       const working = desired?.working ?? this.#working;
       this.#isStale = desired === undefined || !isDeepStrictEqual(working, this.#working);

@@ -37,7 +37,7 @@ const STEP_MS = 100;
  * Runs the process and resolves with its exit code. This is the composition root.
  * @throws Error if a setting is invalid.
  */
-export function runDaemon(env: Env): Promise<number> {
+export function runBgp(env: Env): Promise<number> {
   const loaded = loadSettings(env);
   const config = loaded.values;
   const kubeSettings = datastoreConfigFromEnvironment({ ...env, FELIX_DATASTORETYPE: "kubernetes" }, "FELIX_");

@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { must } from "@bulrush/base";
 import { kernelTests, waitFor } from "@bulrush/testkit";
-import { render } from "./config/render.ts";
+import { renderBirdConfig } from "./config/render.ts";
 import { readHostNetwork } from "./host-network.ts";
 import { node, resource } from "./testing/resources.ts";
 
@@ -21,7 +21,7 @@ const PEER = `router id 192.0.2.2; protocol device {}
 
 function configuration(updates = NODES): string {
   const input = { node: "n1", updates, network: readHostNetwork(), password: () => undefined, working: {} };
-  return must(render(input).text, "a configuration");
+  return must(renderBirdConfig(input).text, "a configuration");
 }
 
 /** Returns the gateways that the kernel uses for the pods of n2. */

@@ -1,11 +1,11 @@
 import { hasCode, messageOf } from "@bulrush/base";
 import type { Bird } from "./bird/bird.ts";
 import { type BirdSession, type BirdState, isEstablished, isSameProcess } from "./bird/replies.ts";
-import type { Rendered } from "./config/render.ts";
+import type { BirdConfig } from "./config/render.ts";
 import type { Context } from "./context.ts";
 
 /** Why a session is configured. `type` is Calico's peer type, and `source` names the resource. */
-type Origin = Rendered["sessions"][number];
+type Origin = BirdConfig["sessions"][number];
 
 export interface RouterState extends BirdState {
   /** The origin of a session is unknown while BIRD runs the configuration of an earlier process. */
@@ -14,7 +14,7 @@ export interface RouterState extends BirdState {
 
 /** Keeps BIRD on the desired configuration, and holds its last observed state. Methods never reject. */
 export class Router {
-  desired: Rendered | undefined;
+  desired: BirdConfig | undefined;
   /** Undefined while BIRD does not answer. */
   state: RouterState | undefined;
   readonly reconfigurations = { applied: 0, rejected: 0 };

@@ -95,7 +95,7 @@ export function objectField<Name extends string>(
       ...(required.length > 0 && { required }),
     },
     toText(value) {
-      const values = new Map(entriesOf(value));
+      const values = new Map(objectEntries(value));
       for (const name of values.keys())
         if (!Object.hasOwn(properties, name)) invalid(`has the unknown field "${name}"`);
       const texts = codecs.map(([name, codec]) => [
@@ -111,7 +111,7 @@ export function objectField<Name extends string>(
 export const mapField: FieldCodec = {
   schema: { type: "object", additionalProperties: { type: "string" } },
   toText: (value) =>
-    entriesOf(value)
+    objectEntries(value)
       .map(([name, entry]) => `${name}=${nestedText(name, stringField(), entry)},`)
       .sort()
       .join(""),
@@ -126,7 +126,7 @@ export function withRule(codec: FieldCodec, rule: string, message: string): Fiel
 }
 
 /** Returns the properties of a JSON object that are not null. Throws `InvalidValue` for any other value. */
-export function entriesOf(value: unknown): [string, unknown][] {
+export function objectEntries(value: unknown): [string, unknown][] {
   if (typeof value !== "object" || value === null || Array.isArray(value)) invalid("is not an object");
   return Object.entries(value).filter(([, entry]) => entry !== null && entry !== undefined);
 }

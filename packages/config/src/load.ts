@@ -2,7 +2,7 @@ import { nearestName } from "@bulrush/base";
 import { attempt, invalid, InvalidValue, MALFORMED } from "./invalid-value.ts";
 import type { ParseContext, Setting, SettingsTable, ValuesOf } from "./setting.ts";
 import {
-  type Assignment,
+  type RawSetting,
   type ConfigOrigin,
   type ConfigProblem,
   type ConfigSources,
@@ -49,7 +49,7 @@ export function loadConfig<Table extends SettingsTable>(
   const origins = new Map<string, ConfigOrigin>();
   const rejected = new Set<string>();
 
-  const assigned = new Map<string, Assignment | undefined>();
+  const assigned = new Map<string, RawSetting | undefined>();
   for (const [name, setting] of Object.entries(table)) {
     const candidates = byName.get(name.toLowerCase()) ?? [];
     byName.delete(name.toLowerCase());
@@ -143,7 +143,7 @@ export function defaultText(setting: Setting): string {
   return [setting.default ?? setting.type.zero].join() || "none";
 }
 
-function unknownSetting({ name, source, location }: Assignment, table: SettingsTable): ConfigProblem {
+function unknownSetting({ name, source, location }: RawSetting, table: SettingsTable): ConfigProblem {
   const nearest = nearestName(name, Object.keys(table));
   const hint = nearest === undefined ? "" : `; did you mean ${nearest}?`;
   return { name, source, message: `${location}: unknown setting, ignored${hint}` };

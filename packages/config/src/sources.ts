@@ -45,7 +45,7 @@ export interface ConfigProblem {
 }
 
 /** A setting's name and unparsed value, as read from a configuration source. */
-export interface Assignment extends ConfigOrigin {
+export interface RawSetting extends ConfigOrigin {
   readonly name: string;
   /** Where the value was set, for messages: "TYPHA_HEALTHPORT", or "HealthPort in line 7 of /etc/calico/typha.cfg". */
   readonly location: string;
@@ -53,7 +53,7 @@ export interface Assignment extends ConfigOrigin {
 }
 
 interface ParsedSources {
-  readonly assignments: Assignment[];
+  readonly assignments: RawSetting[];
   readonly warnings: ConfigProblem[];
   readonly errors: ConfigProblem[];
 }
@@ -66,7 +66,7 @@ export function readAssignments(prefix: string, sources: ConfigSources): ParsedS
   const file = readFile(sources);
   const layers = (sources.layers ?? []).flatMap(({ name: source, values }) =>
     [...values].map(
-      ([name, text]): Assignment => ({
+      ([name, text]): RawSetting => ({
         name,
         text: text.trim(),
         source,
@@ -81,7 +81,7 @@ export function readAssignments(prefix: string, sources: ConfigSources): ParsedS
 /**
  * Yields the prefixed environment variables in sorted order, so that `TYPHA_X` always takes precedence over `typha_x`.
  */
-function* readEnvironment(prefix: string, { env = {} }: ConfigSources): Iterable<Assignment> {
+function* readEnvironment(prefix: string, { env = {} }: ConfigSources): Iterable<RawSetting> {
   for (const variable of Object.keys(env).sort()) {
     const name = variable.slice(prefix.length);
     const text = env[variable]?.trim();
@@ -108,7 +108,7 @@ function readFile({ fileText = "", fileName: source = "configuration file", file
   const messages = problems.map(({ line, message }) => `Line ${line} of ${source}: ${message}`).concat(fileError ?? []);
   const errors = messages.map((message): ConfigProblem => ({ name: "", source, message }));
   const warnings: ConfigProblem[] = [];
-  const byName = new Map<string, Assignment>();
+  const byName = new Map<string, RawSetting>();
   for (const { name, value, line } of entries) {
     const location = `${name} in line ${line} of ${source}`;
     const earlier = byName.get(name.toLowerCase());

@@ -50,7 +50,7 @@ export function httpError(statusCode: number, message: string): Error {
 }
 
 /** Returns the status of an error from {@link httpError}, or undefined for any other. */
-export function statusOf(error: unknown): number | undefined {
+export function httpStatusOf(error: unknown): number | undefined {
   return (error as { readonly statusCode?: number } | undefined)?.statusCode;
 }
 

@@ -8,7 +8,7 @@ import { messageOf, readAtMost } from "@bulrush/base";
 import { readIfExists } from "@bulrush/base/files";
 import { type HttpServerHandle, serveHttp } from "@bulrush/runtime";
 import { FairWorkers, type FairWorkersOptions } from "./fair-workers.ts";
-import { httpError, statusOf } from "./http-app.ts";
+import { httpError, httpStatusOf } from "./http-app.ts";
 
 /** A request whose body has not been read yet. */
 export interface Review {
@@ -30,7 +30,7 @@ export interface Review {
 }
 
 /** The response of an AdmissionReview. By default, `uid` is the one at the start of the body. */
-export interface Decision {
+export interface AdmissionDecision {
   readonly uid?: string;
   readonly allowed: boolean;
   readonly status?: { readonly code: number; readonly message: string; readonly details?: object };
@@ -44,7 +44,7 @@ export interface WebhookOptions extends FairWorkersOptions {
   };
   readonly path: `/${string}`;
   /** If this rejects, the response has an error status, and the API server admits the object. */
-  readonly decide: (review: Review) => Promise<Decision>;
+  readonly decide: (review: Review) => Promise<AdmissionDecision>;
   readonly onUnauthorized: () => void;
 }
 
@@ -109,7 +109,7 @@ export function serveWebhook(options: WebhookOptions): HttpServerHandle {
     const done = new AbortController();
     response.once("close", () => done.abort(new Error("the connection is closed")));
     const body = await answer(request, done).catch((error: unknown) => {
-      response.statusCode = statusOf(error) ?? 500;
+      response.statusCode = httpStatusOf(error) ?? 500;
       if (response.statusCode === 403) response.setHeader("connection", "close");
       if (response.statusCode === 500 && !done.signal.aborted) logger.error("Failed to review an object", { error });
       return { error: messageOf(error) };

@@ -8,7 +8,7 @@ export {
   isCharged,
   nearBudgetIssues,
 } from "./budget/budget.ts";
-export { BudgetLedger, type Demand, demandOf } from "./budget/ledger.ts";
+export { BudgetLedger, type BudgetDemand, demandOf } from "./budget/ledger.ts";
 export { mergesPeers } from "./kubernetes/expand-rule.ts";
 export { convertResources } from "./store/convert-resources.ts";
 export { type ConversionOptions, toItem } from "./boundary/datastore.ts";
@@ -61,10 +61,10 @@ export { expiredRollback, LAST_APPLIED, withLastApplied, withPreviousSpec } from
 export { builtInResources } from "./store/built-in.ts";
 export { type SourcedItem, storeItems } from "./store/items.ts";
 export { KeyTracker, type TrackedChange } from "./store/key-tracker.ts";
-export { identityOf, mergeManifests } from "./store/merge.ts";
+export { resourceIdentity, mergeManifests } from "./store/merge.ts";
 export { replicaOf } from "./boundary/pod-replica.ts";
 export type { Converter } from "./v1/converter.ts";
-export { passThrough } from "./v1/pass-through.ts";
+export { passThroughConverter } from "./v1/pass-through.ts";
 export { converterOf, type ConverterOptions } from "./v1/converters.ts";
 export { isReservedLabel } from "./v1/endpoints.ts";
 export { ValueInterner } from "./v1/value-interner.ts";

@@ -13,9 +13,9 @@ import { type Resource, validateResource, validateV1 } from "@bulrush/model";
 import { DATASTORE_KINDS } from "@bulrush/model/testing";
 import { IS_LONG } from "@bulrush/testkit";
 import { withWriteDefaults } from "./api/write-defaults.ts";
-import { keyOf } from "./drivers/etcd/key-layout.ts";
+import { etcdKeyOf } from "./drivers/etcd/key-layout.ts";
 import { readItem } from "./drivers/etcd/read-item.ts";
-import { writeValue } from "./drivers/etcd/write-value.ts";
+import { serializeEtcdValue } from "./drivers/etcd/write-value.ts";
 import { readObject } from "./drivers/kubernetes/driver/read-object.ts";
 import { sourcesOf } from "./drivers/kubernetes/driver/source.ts";
 import { parseManifest } from "./manifest/parse.ts";
@@ -147,13 +147,13 @@ test("arbitrary JSON in an etcd entry never causes an exception or invalid outpu
       const kind = isOther || matching === undefined ? other : matching;
       const spec = { node: "n", cidr: "10.0.0.0/26" };
       const key =
-        keyOf(kind, { namespace: "ns", name: resourceName }, spec) ??
-        keyOf(kind, { namespace: "", name: resourceName }, spec);
+        etcdKeyOf(kind, { namespace: "ns", name: resourceName }, spec) ??
+        etcdKeyOf(kind, { namespace: "", name: resourceName }, spec);
       if (key === undefined) return;
       const stored = [
         JSON.stringify(mutated),
         JSON.stringify(mutated.spec ?? null),
-        writeValue(kind, { ...mutated, metadata: { name: resourceName } }).toString(),
+        serializeEtcdValue(kind, { ...mutated, metadata: { name: resourceName } }).toString(),
       ];
       for (const text of stored) {
         const entry = { key: Buffer.from(key), value: Buffer.from(text), create_revision: 1n, mod_revision: 1n };

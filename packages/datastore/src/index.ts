@@ -17,7 +17,7 @@ export { withStoredTypes } from "./api/stored-types.ts";
 export type { DatastoreDriver, ListPage, WatchEvent, WatchStream } from "./api/driver.ts";
 export type { DatastoreWriter, StoredResource } from "./api/writer.ts";
 export { datastoreCodeOf, DatastoreError, type DatastoreErrorCode } from "./api/errors.ts";
-export { CLUSTER_INFORMATION_ID, clusterInformationSpec } from "./initialize/cluster-information.ts";
+export { CLUSTER_INFORMATION_ID, specOfClusterInformation } from "./initialize/cluster-information.ts";
 export { ensureInitialized } from "./initialize/ensure-initialized.ts";
 export { CONVERTED_ANNOTATION, findLegacyData, legacyDataError } from "./initialize/legacy-data.ts";
 export { cidrToName } from "./drivers/etcd/key-layout.ts";

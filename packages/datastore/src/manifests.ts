@@ -18,7 +18,7 @@ export {
   type ManifestObject,
   type ParsedManifest,
   parseManifest,
-  readObject,
+  readManifestObject,
 } from "./manifest/parse.ts";
 export {
   DEFAULT_MAX_FILES,

@@ -8,14 +8,14 @@ import {
   calicoId,
   getBlock,
   type IpamContext,
-  listAll,
+  listResources,
   retryOnConflict,
   tryCreate,
 } from "./ipam-records.ts";
 
 /** Returns the sorted CIDRs of a node's pending and confirmed block affinities, excluding any being deleted. */
 export async function listAffineCidrs(context: IpamContext, node: string): Promise<readonly string[]> {
-  const affinities = await listAll(context, "BlockAffinity");
+  const affinities = await listResources(context, "BlockAffinity");
   const networks = affinities.flatMap(({ resource }) => {
     const { cidr, node: host, type = "host", state, deleted } = fieldsOf(resource.spec);
     const parsed = typeof cidr === "string" ? parseCidr(cidr) : undefined;

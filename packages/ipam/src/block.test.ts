@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatAddress, parseAddress } from "@bulrush/ip";
 import {
-  addressAt,
+  addressAtOrdinal,
   emptyBlock,
   nextSequence,
   ordinalOf,
@@ -97,6 +97,6 @@ for (const [cidr, address, ordinal] of [
     const parsed = parseAddress(address);
     assert.ok(block && parsed);
     assert.equal(ordinalOf(block, parsed), ordinal);
-    assert.equal(formatAddress(addressAt(block, ordinal)), address);
+    assert.equal(formatAddress(addressAtOrdinal(block, ordinal)), address);
   });
 }

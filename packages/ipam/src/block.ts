@@ -11,14 +11,14 @@ import {
 import { type Block, type BlockAttribute, isObject } from "@bulrush/model";
 
 /** The handle and attributes that IPAM stores for an assigned address. */
-export interface Assignment {
+export interface AddressAssignment {
   /** The IPAM handle ID, or "" if the address has no handle. */
   readonly handle: string;
   readonly attributes: ReadonlyMap<string, string>;
 }
 
 /** The handle and attributes to store when assigning an address. */
-export interface Owner {
+export interface HandleOwner {
   readonly handle: string;
   readonly attributes: Readonly<Record<string, string>>;
 }
@@ -71,7 +71,7 @@ export function ordinalOf({ cidr }: ParsedBlock, address: Address): number | und
   return Number(toBigInt(address) - toBigInt(cidr));
 }
 
-export function addressAt({ cidr }: ParsedBlock, ordinal: number): Address {
+export function addressAtOrdinal({ cidr }: ParsedBlock, ordinal: number): Address {
   return addressAtOffset(cidr, BigInt(ordinal));
 }
 
@@ -90,7 +90,7 @@ function toBigInt(address: Address): bigint {
  * Returns the assignment of the address at index `ordinal` in an IPAM block. Returns undefined if the address is free,
  * or was released recently and cannot be reused yet.
  */
-export function assignmentAt({ block }: ParsedBlock, ordinal: number): Assignment | undefined {
+export function assignmentAt({ block }: ParsedBlock, ordinal: number): AddressAssignment | undefined {
   const index = block.allocations[ordinal];
   const attribute = typeof index === "number" ? block.attributes[index] : undefined;
   if (attribute === undefined || isCoolingDown(attribute)) return undefined;
@@ -113,7 +113,7 @@ export function expireCooldowns(block: Block, cooldownSeconds: number, nowMs: nu
 }
 
 /** Returns a copy of the block with the address at `ordinal` assigned to `owner`, replacing any previous owner. */
-export function withOwner(block: Block, ordinal: number, owner: Owner): Block {
+export function withOwner(block: Block, ordinal: number, owner: HandleOwner): Block {
   const attribute: BlockAttribute = { handle_id: owner.handle, secondary: owner.attributes };
   const sequenceNumber = nextSequence(block.sequenceNumber ?? 0);
   return compact({

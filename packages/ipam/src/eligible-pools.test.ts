@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { CALICO_V3, type NodeResource } from "@bulrush/model";
 import { eligiblePools } from "./eligible-pools.ts";
-import type { TunnelKind } from "./tunnel-kind.ts";
+import type { AddressedTunnel } from "./tunnel-kind.ts";
 
 const NODE: NodeResource = {
   apiVersion: CALICO_V3,
@@ -12,7 +12,7 @@ const NODE: NodeResource = {
 };
 
 function eligibleNames(
-  kind: TunnelKind,
+  kind: AddressedTunnel,
   pools: Readonly<Record<string, unknown>>,
   { node = NODE }: { readonly node?: NodeResource } = {},
 ): readonly string[] {

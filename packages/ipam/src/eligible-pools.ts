@@ -2,7 +2,7 @@ import { compareStrings } from "@bulrush/base";
 import { type Cidr, parseCidr, maxPrefixLength } from "@bulrush/ip";
 import { isObject, type NodeResource, type Resource } from "@bulrush/model";
 import { tryParseSelector } from "@bulrush/selector";
-import { DESCRIPTORS, type TunnelKind } from "./tunnel-kind.ts";
+import { DESCRIPTORS, type AddressedTunnel } from "./tunnel-kind.ts";
 
 /** The IPPool fields that address allocation uses. */
 export interface AddressPool {
@@ -32,7 +32,7 @@ const ENABLED_MODES: ReadonlySet<unknown> = new Set(["Always", "CrossSubnet"]);
  * tunnel use, select the node, and match the device's IP family and encapsulation.
  */
 export function eligiblePools(
-  kind: TunnelKind,
+  kind: AddressedTunnel,
   node: NodeResource,
   pools: readonly Resource[],
 ): readonly AddressPool[] {

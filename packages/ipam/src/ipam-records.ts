@@ -42,7 +42,7 @@ function handleName({ type }: DatastoreWriter, handle: string): string {
 }
 
 /** Lists all resources of a kind. Returns an empty list if the datastore does not serve the kind. */
-export async function listAll({ writer, signal }: IpamContext, kind: string): Promise<readonly StoredResource[]> {
+export async function listResources({ writer, signal }: IpamContext, kind: string): Promise<readonly StoredResource[]> {
   const resources: StoredResource[] = [];
   try {
     for await (const page of writer.list({ apiVersion: CALICO_V3, kind }, signal)) pushAll(resources, page);
@@ -179,6 +179,6 @@ export async function retryOnConflict<T>(resourceName: string, run: () => Promis
 
 /** Lists the IPAM blocks, skipping any that are invalid or being deleted. */
 export async function listBlocks(context: IpamContext): Promise<readonly ParsedBlock[]> {
-  const resources = await listAll(context, "IPAMBlock");
+  const resources = await listResources(context, "IPAMBlock");
   return resources.flatMap(({ resource }) => parseBlock(resource.spec) ?? []);
 }

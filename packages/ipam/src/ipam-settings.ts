@@ -1,7 +1,7 @@
 import { datastoreCodeOf } from "@bulrush/datastore";
 import { type Cidr, parseCidr } from "@bulrush/ip";
 import { isObject } from "@bulrush/model";
-import { calicoId, type IpamContext, listAll } from "./ipam-records.ts";
+import { calicoId, type IpamContext, listResources } from "./ipam-records.ts";
 
 /** Cluster-wide IPAM configuration. */
 export interface IpamSettings {
@@ -24,7 +24,7 @@ export async function readIpamSettings(context: IpamContext): Promise<IpamSettin
   const spec = await readConfigSpec(context);
   const positiveOr = (value: unknown, fallback: number): number =>
     typeof value === "number" && value > 0 ? value : fallback;
-  const reservations = await listAll(context, "IPReservation");
+  const reservations = await listResources(context, "IPReservation");
   return {
     strictAffinity: spec["strictAffinity"] === true,
     autoAllocate: spec["autoAllocateBlocks"] !== false,

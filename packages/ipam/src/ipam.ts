@@ -14,12 +14,12 @@ import {
 import { sameValue } from "@bulrush/model";
 import {
   addressAtOffset,
-  addressAt,
-  type Assignment,
+  addressAtOrdinal,
+  type AddressAssignment,
   assignmentAt,
   ordinalOf,
   ordinalsOf,
-  type Owner,
+  type HandleOwner,
   type ParsedBlock,
   withoutOwner,
   withOwner,
@@ -58,7 +58,7 @@ export interface Allocation {
   readonly address: Address;
   /** The CIDR of the block. */
   readonly network: string;
-  readonly observed: Assignment;
+  readonly observed: AddressAssignment;
 }
 
 /** Returns the allocation of an address, or undefined if it is unassigned. */
@@ -79,7 +79,7 @@ export async function findAllocation(
 export interface AssignRequest {
   readonly node: string;
   readonly pools: readonly AddressPool[];
-  readonly owner: Owner;
+  readonly owner: HandleOwner;
   readonly settings: IpamSettings;
 }
 
@@ -170,7 +170,7 @@ async function assignFromBlock(
   });
   const firstFree = (parsed: ParsedBlock): number | undefined =>
     parsed.block.unallocated.find((ordinal) => {
-      const address = addressAt(parsed, ordinal);
+      const address = addressAtOrdinal(parsed, ordinal);
       return !settings.reserved.some((reserved) => containsAddress(reserved, address));
     });
   const current = await getBlock(context, network);
@@ -183,7 +183,7 @@ async function assignFromBlock(
     const parsed = afterCooldown(newest);
     const ordinal = firstFree(parsed);
     if (ordinal === undefined) return undefined;
-    assigned = formatAddress(addressAt(parsed, ordinal));
+    assigned = formatAddress(addressAtOrdinal(parsed, ordinal));
     return withOwner(parsed.block, ordinal, owner);
   });
   if (isAssigned) return assigned;
@@ -195,7 +195,7 @@ async function assignFromBlock(
 export async function claimAddress(
   context: IpamContext,
   { address, network, observed }: Allocation,
-  owner: Owner,
+  owner: HandleOwner,
 ): Promise<boolean> {
   const isCounted = observed.handle === owner.handle;
   if (!isCounted) await adjustHandleCount(context, owner.handle, network, 1);

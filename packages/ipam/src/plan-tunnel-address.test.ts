@@ -5,11 +5,11 @@ import { describe, test } from "node:test";
 import { CALICO_V3 } from "@bulrush/model";
 import { eligiblePools } from "./eligible-pools.ts";
 import { planTunnelAddress, type TunnelPlan } from "./plan-tunnel-address.ts";
-import { TUNNEL_KINDS, tunnelAttributes, tunnelHandle, type TunnelKind } from "./tunnel-kind.ts";
+import { ADDRESSED_TUNNELS, tunnelAttributes, tunnelHandle, type AddressedTunnel } from "./tunnel-kind.ts";
 
 interface TestCase {
   readonly title: string;
-  readonly kind: TunnelKind;
+  readonly kind: AddressedTunnel;
   readonly pools: readonly object[];
   readonly address: string;
   readonly assignment?: { readonly handle: string; readonly attributes: Readonly<Record<string, string>> };
@@ -48,7 +48,7 @@ test("planTunnelAddress() reclaims an address that has the device's handle but n
 
 test("each tunnel kind uses Calico's handle and attributes", () => {
   assert.deepEqual(
-    TUNNEL_KINDS.map((kind) => [tunnelHandle(kind, "n1"), tunnelAttributes(kind, "n1")]),
+    ADDRESSED_TUNNELS.map((kind) => [tunnelHandle(kind, "n1"), tunnelAttributes(kind, "n1")]),
     [
       ["wireguard-tunnel-addr-n1", { node: "n1", type: "wireguardTunnelAddress" }],
       ["wireguard-v6-tunnel-addr-n1", { node: "n1", type: "wireguardV6TunnelAddress" }],

@@ -1,17 +1,17 @@
 import { containsAddress, parseAddress } from "@bulrush/ip";
-import type { Assignment } from "./block.ts";
+import type { AddressAssignment } from "./block.ts";
 import type { AddressPool } from "./eligible-pools.ts";
-import { tunnelAttributes, tunnelHandle, type TunnelKind } from "./tunnel-kind.ts";
+import { tunnelAttributes, tunnelHandle, type AddressedTunnel } from "./tunnel-kind.ts";
 
 /** The inputs for planning one tunnel device's address. */
-export interface TunnelState {
-  readonly kind: TunnelKind;
+export interface TunnelAddressState {
+  readonly kind: AddressedTunnel;
   readonly node: string;
   readonly pools: readonly Pick<AddressPool, "cidr">[];
   /** The tunnel address in the Node resource, or "" if unset. */
   readonly address: string;
   /** The IPAM assignment of the tunnel address, or undefined if it is unassigned. */
-  readonly assignment: Assignment | undefined;
+  readonly assignment: AddressAssignment | undefined;
 }
 
 /**
@@ -47,7 +47,7 @@ export type TunnelPlan =
  * An assigned address has no owner if it has no attributes, and either no handle or the device's handle. It would leak
  * if it were not reclaimed or released.
  */
-export function planTunnelAddress({ kind, node, pools, address, assignment }: TunnelState): TunnelPlan {
+export function planTunnelAddress({ kind, node, pools, address, assignment }: TunnelAddressState): TunnelPlan {
   const handle = tunnelHandle(kind, node);
   const hasNoOwner = assignment?.attributes.size === 0 && (assignment.handle === "" || assignment.handle === handle);
   if (pools.length === 0) {

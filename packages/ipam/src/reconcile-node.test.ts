@@ -5,7 +5,7 @@ import { type MemoryWriter, memoryWriter } from "@bulrush/datastore/testing";
 import { type Block, CALICO_V3, type NodeResource } from "@bulrush/model";
 import { IS_LONG } from "@bulrush/testkit";
 import fc from "fast-check";
-import { emptyBlock, type Owner, withOwner } from "./block.ts";
+import { emptyBlock, type HandleOwner, withOwner } from "./block.ts";
 import { reconcileTunnelAddresses, type TunnelAddressOptions } from "./reconcile-node.ts";
 
 const NOW_MS = Date.parse("2026-01-01T00:00:00Z");
@@ -64,8 +64,8 @@ async function listSpecs(writer: MemoryWriter, kind: string): Promise<readonly u
   return specs;
 }
 
-const IPIP: Owner = { handle: "ipip-tunnel-addr-n1", attributes: { node: "n1", type: "ipipTunnelAddress" } };
-const POD: Owner = { handle: "k8s-pod-network.1", attributes: { pod: "p", namespace: "s", node: "n1" } };
+const IPIP: HandleOwner = { handle: "ipip-tunnel-addr-n1", attributes: { node: "n1", type: "ipipTunnelAddress" } };
+const POD: HandleOwner = { handle: "k8s-pod-network.1", attributes: { pod: "p", namespace: "s", node: "n1" } };
 const ADDRESS = "10.0.0.0";
 const EMPTY_BLOCK = emptyBlock("10.0.0.0/26", "n1", 0);
 const AFFINITY = resource("BlockAffinity", "n1-10-0-0-0-26", {

@@ -1,18 +1,18 @@
 import { DatastoreError, type DatastoreWriter } from "@bulrush/datastore";
 import { parseAddress } from "@bulrush/ip";
 import { isObject, type NodeResource, sameValue } from "@bulrush/model";
-import type { Owner } from "./block.ts";
+import type { HandleOwner } from "./block.ts";
 import { parsePool, type AddressPool, eligiblePools } from "./eligible-pools.ts";
 import { assignAddress, claimAddress, releaseAddress, releaseHandle, findAllocation, type Allocation } from "./ipam.ts";
-import { calicoId, type IpamContext, listAll, retryOnConflict } from "./ipam-records.ts";
+import { calicoId, type IpamContext, listResources, retryOnConflict } from "./ipam-records.ts";
 import { type IpamSettings, readIpamSettings } from "./ipam-settings.ts";
-import { planTunnelAddress, type TunnelPlan, type TunnelState } from "./plan-tunnel-address.ts";
+import { planTunnelAddress, type TunnelPlan, type TunnelAddressState } from "./plan-tunnel-address.ts";
 import {
-  TUNNEL_KINDS,
+  ADDRESSED_TUNNELS,
   tunnelAddressOf,
   tunnelAttributes,
   tunnelHandle,
-  type TunnelKind,
+  type AddressedTunnel,
   withTunnelAddress,
 } from "./tunnel-kind.ts";
 
@@ -28,7 +28,7 @@ export interface TunnelAddressOptions {
 
 /** The outcome of reconciling one tunnel device's address. */
 export interface TunnelAddressResult {
-  readonly kind: TunnelKind;
+  readonly kind: AddressedTunnel;
   readonly plan: TunnelPlan;
   /** The Node's previous tunnel address, or "" if it was unset. */
   readonly before: string;
@@ -51,13 +51,13 @@ export async function reconcileTunnelAddresses(
   const { node: name, signal, now } = options;
   const context: IpamContext = { writer, signal, now };
   const node = await readNode(context, name);
-  const pools = (await listAll(context, "IPPool")).map(({ resource }) => resource);
+  const pools = (await listResources(context, "IPPool")).map(({ resource }) => resource);
   const settings = await readIpamSettings(context);
   const allPools = pools.flatMap((pool) => parsePool(pool) ?? []);
   const results: TunnelAddressResult[] = [];
   const assigned: string[] = [];
   try {
-    for (const kind of TUNNEL_KINDS) {
+    for (const kind of ADDRESSED_TUNNELS) {
       const eligible = options.releaseAll === true ? [] : eligiblePools(kind, node, pools);
       const before = tunnelAddressOf(kind, node);
       const address = parseAddress(before);
@@ -86,7 +86,7 @@ async function readNode({ writer, signal }: IpamContext, name: string): Promise<
 }
 
 /** A tunnel device's current state and planned action. */
-interface Step extends TunnelState {
+interface Step extends TunnelAddressState {
   readonly pools: readonly AddressPool[];
   /** The IPAM allocation of the device's current address, or undefined if the address is unassigned. */
   readonly allocation: Allocation | undefined;
@@ -104,7 +104,7 @@ async function executePlan(context: IpamContext, step: Step, assigned: string[])
   const { kind, node, pools, address: before, allocation, plan, settings } = step;
   if (plan.action === "keep") return before;
   const handle = tunnelHandle(kind, node);
-  const owner: Owner = { handle, attributes: tunnelAttributes(kind, node) };
+  const owner: HandleOwner = { handle, attributes: tunnelAttributes(kind, node) };
   if (plan.action === "reclaim") {
     // Release any address that an interrupted reconciliation left allocated to the tunnel device's IPAM handle.
     if (allocation?.observed.handle !== handle) await releaseHandle(context, handle, settings);

@@ -2,8 +2,8 @@ import type { Family } from "@bulrush/ip";
 import { type NodeResource, type NodeSpec, isObject } from "@bulrush/model";
 
 /** The tunnel devices that need an address, in reconciliation order. */
-export const TUNNEL_KINDS = ["wireguard", "wireguardV6", "ipip", "vxlan", "vxlanV6"] as const;
-export type TunnelKind = (typeof TUNNEL_KINDS)[number];
+export const ADDRESSED_TUNNELS = ["wireguard", "wireguardV6", "ipip", "vxlan", "vxlanV6"] as const;
+export type AddressedTunnel = (typeof ADDRESSED_TUNNELS)[number];
 
 interface TunnelDescriptor {
   readonly family: Family;
@@ -15,7 +15,7 @@ interface TunnelDescriptor {
   readonly field: string;
 }
 
-export const DESCRIPTORS: Readonly<Record<TunnelKind, TunnelDescriptor>> = {
+export const DESCRIPTORS: Readonly<Record<AddressedTunnel, TunnelDescriptor>> = {
   wireguard: { family: 4, mode: undefined, handle: "wireguard", section: "wireguard", field: "interfaceIPv4Address" },
   wireguardV6: {
     family: 6,
@@ -30,17 +30,17 @@ export const DESCRIPTORS: Readonly<Record<TunnelKind, TunnelDescriptor>> = {
 };
 
 /** Returns the IPAM handle ID for a device's address. */
-export function tunnelHandle(kind: TunnelKind, node: string): string {
+export function tunnelHandle(kind: AddressedTunnel, node: string): string {
   return `${DESCRIPTORS[kind].handle}-tunnel-addr-${node}`;
 }
 
 /** Returns the IPAM attributes that identify the node and device type of a tunnel address. */
-export function tunnelAttributes(kind: TunnelKind, node: string): Readonly<Record<string, string>> {
+export function tunnelAttributes(kind: AddressedTunnel, node: string): Readonly<Record<string, string>> {
   return { node, type: `${kind}TunnelAddress` };
 }
 
 /** Returns a device's address from the Node resource, or "" if unset. */
-export function tunnelAddressOf(kind: TunnelKind, node: NodeResource): string {
+export function tunnelAddressOf(kind: AddressedTunnel, node: NodeResource): string {
   const { section, field } = DESCRIPTORS[kind];
   const holder: unknown = section === undefined ? node.spec : node.spec?.[section];
   return isObject(holder) ? ((holder[field] as string | undefined) ?? "") : "";
@@ -50,7 +50,7 @@ export function tunnelAddressOf(kind: TunnelKind, node: NodeResource): string {
  * Returns a copy of the Node with the tunnel address of the given kind set to `address`. An empty `address` removes the
  * field, and also its spec section if that becomes empty.
  */
-export function withTunnelAddress(kind: TunnelKind, node: NodeResource, address: string): NodeResource {
+export function withTunnelAddress(kind: AddressedTunnel, node: NodeResource, address: string): NodeResource {
   const spec: NodeSpec = isObject(node.spec) ? node.spec : {};
   const { section, field } = DESCRIPTORS[kind];
   const holder = withField(section === undefined ? spec : (spec[section] ?? {}), field, address || undefined);

@@ -1,7 +1,7 @@
 import { setImmediate } from "node:timers/promises";
 import { type Clock, hasCode, messageOf } from "@bulrush/base";
 import { fieldsOf, isObject } from "@bulrush/model";
-import { type Codec, PROTOBUF_MEDIA_TYPE } from "./encoding/codec.ts";
+import { type ResponseCodec, PROTOBUF_MEDIA_TYPE } from "./encoding/codec.ts";
 import { EncodedPod } from "./encoding/encoded-pod.ts";
 import { decodeResponse, KubeError, statusError } from "./errors.ts";
 import { readAhead } from "./read-ahead.ts";
@@ -172,7 +172,7 @@ async function openCachedList(
 async function* readStreamedList(
   op: string,
   chunks: AsyncIterable<Buffer>,
-  codec: Codec,
+  codec: ResponseCodec,
   signal: AbortSignal,
 ): AsyncGenerator<ObjectPage> {
   // The caller can then tell a response that broke off from a server that is down.
@@ -339,7 +339,7 @@ function collectionRequest(verb: string, collection: Collection, query: KubeRequ
   };
 }
 
-async function* readEvents(op: string, body: AsyncIterable<Buffer>, codec: Codec): Watch {
+async function* readEvents(op: string, body: AsyncIterable<Buffer>, codec: ResponseCodec): Watch {
   const decode = (bytes: Buffer): unknown => fieldsOf(codec.decodeFrame(bytes))["object"];
   let pending: Buffer = Buffer.alloc(0);
   // Free capacity in the buffer behind `pending`. The buffer doubles when full, so that a large watch event is not

@@ -7,7 +7,7 @@ import { abortable, type Clock, hasCode, messageOf, readAtMost, sleep, type Thro
 import { createTlsContext, explainCertificateError } from "@bulrush/base/tls";
 import type { Credentials, CredentialSource } from "./credentials.ts";
 import { Dialer, dialingAgents, type DialOptions } from "./dial.ts";
-import { type Codec, jsonCodec, PROTOBUF_MEDIA_TYPE } from "./encoding/codec.ts";
+import { type ResponseCodec, jsonCodec, PROTOBUF_MEDIA_TYPE } from "./encoding/codec.ts";
 import { decodeResponse, KubeError, networkError, statusError } from "./errors.ts";
 
 export interface KubeRequest {
@@ -36,7 +36,7 @@ interface KubeResponse {
   readonly status: number;
   readonly headers: IncomingMessage["headers"];
   readonly retryAfter: string | undefined;
-  readonly codec: Codec;
+  readonly codec: ResponseCodec;
   /** True if `body` is compressed with gzip, which the request must have accepted. */
   readonly isCompressed: boolean;
   /** The response body. It is read on demand, so a slow consumer applies backpressure without causing a timeout. */
@@ -172,7 +172,7 @@ export class KubeTransport {
   async fetchBounded(
     request: KubeRequest,
     maxBytes?: number,
-  ): Promise<{ value: unknown; bytes: number; codec: Codec }> {
+  ): Promise<{ value: unknown; bytes: number; codec: ResponseCodec }> {
     const response = await this.open({ ...request, headers: { ...request.headers, "accept-encoding": "gzip" } });
     const bytes = await readBody(request.op, response, maxBytes);
     const { codec } = response;

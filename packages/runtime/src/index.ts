@@ -26,7 +26,7 @@ export { logLevelOf } from "./log/severity.ts";
 export { switchableLogger } from "./log/switchable-logger.ts";
 export type {
   Counter,
-  Family,
+  MetricFamily,
   Gauge,
   Metrics,
   Observer,

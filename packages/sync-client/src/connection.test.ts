@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Hello } from "@bulrush/proto";
 import { ManualClock, waitFor } from "@bulrush/testkit";
-import { Connection } from "./connection.ts";
+import { ServerConnection } from "./connection.ts";
 import { ScriptedServer } from "./testing/scripted-server.ts";
 
 /** A large client message, used to fill the socket buffers. */
@@ -21,7 +21,7 @@ test("disconnects after the write timeout when the server stops reading", async 
   const clock = new ManualClock();
   let lost: Error | undefined;
   let isOpen = false;
-  const connection = new Connection({
+  const connection = new ServerConnection({
     address: server.address,
     tls: undefined,
     clock,

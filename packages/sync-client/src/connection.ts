@@ -60,7 +60,7 @@ const MAX_PING_INTERVAL_MS = 600_000;
  *
  * Invariant: at most one read timer runs, and none while the connection is paused or suspended.
  */
-export class Connection {
+export class ServerConnection {
   readonly #options: ConnectionOptions;
   readonly #serverAddress: string;
   readonly #socket: WebSocket | undefined;

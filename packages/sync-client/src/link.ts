@@ -1,5 +1,5 @@
 import type { ServerMessage } from "@bulrush/proto";
-import { Connection, type ConnectionOptions } from "./connection.ts";
+import { ServerConnection, type ConnectionOptions } from "./connection.ts";
 import type { SyncClientError } from "./errors.ts";
 import type { ServerAddress } from "./server-address.ts";
 import { Session, type SessionOptions } from "./session.ts";
@@ -20,7 +20,7 @@ export interface LinkOptions extends Omit<ConnectionOptions, "onOpen" | "onMessa
 /** Combines a connection with its protocol session. The constructor dials but invokes no callback synchronously. */
 export class ServerLink {
   readonly address: ServerAddress;
-  readonly connection: Connection;
+  readonly connection: ServerConnection;
   readonly session: Session;
   readonly #options: LinkOptions;
   #goodbye: SyncClientError | undefined;
@@ -47,7 +47,7 @@ export class ServerLink {
         options.onGoodbye(error);
       },
     });
-    this.connection = new Connection({
+    this.connection = new ServerConnection({
       ...options,
       onOpen: (podRevision) => {
         this.#openSinceMs = clock.monotonicMs();

@@ -25,7 +25,7 @@ import { type ServiceTransport, type TyphaService, typhaService } from "./rebala
 import { NodeCounter } from "./rebalance/node-counter.ts";
 import { balancerSettings, createTyphaBalancer } from "./rebalance/typha-balancer.ts";
 import { deploymentTarget } from "./scale/scale-target.ts";
-import { type Demand, Scaler } from "./scale/scaler.ts";
+import { type ReplicaDemand, Scaler } from "./scale/scaler.ts";
 import { SyncListener } from "./server/listener.ts";
 import { createServerMetrics } from "./server/server-metrics.ts";
 import { DEFAULT_SERVER_SETTINGS } from "./server/settings.ts";
@@ -271,7 +271,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     acceptsClients: () => !stopping.aborted && deps.health.summary().ready,
   });
 
-  function demand(): Demand | undefined {
+  function demand(): ReplicaDemand | undefined {
     if (nodes.nodeResources === undefined) return undefined;
     const { upper, connectionsPerNode } = limits.settings;
     const syncerTypes = balancer === undefined ? connectionsPerNode || 1 : balancer.knownSyncerTypes;

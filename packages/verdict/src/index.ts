@@ -25,7 +25,14 @@ export { evaluateHosts } from "./flow/host-path.ts";
 export { type MatchContext, matchRule } from "./flow/match-rule.ts";
 export { inNets, netList } from "./flow/net-list.ts";
 export { poolOf, sourceToRemotePod } from "./flow/node-source.ts";
-export { type Packet, endAddresses, parseProtocol, protocolNumber, protocolText, resolveFlow } from "./flow/packet.ts";
+export {
+  type Packet,
+  endAddresses,
+  parseFlowProtocol,
+  protocolNumber,
+  protocolText,
+  resolveFlow,
+} from "./flow/packet.ts";
 export { isAssumedSlice, type SelectablePod, selectedSlices, StoredServices } from "./service/selected-slices.ts";
 export { podOwner } from "./flow/pod-owner.ts";
 export { allowingRule } from "./flow/missing-rule.ts";

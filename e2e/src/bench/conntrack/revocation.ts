@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "@bulrush/base";
 import type { Resource } from "@bulrush/model";
-import { type Flow, openConntrack } from "@bulrush/netlink";
+import { type ConntrackFlow, openConntrack } from "@bulrush/netlink";
 import { type BenchRow, median } from "@bulrush/testkit/bench";
 import { isInsideLab, labSignal, prepareLab, runInsideLab } from "../../harness/lab/enter.ts";
 import { guardedResources, startGuardedSession, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
@@ -47,7 +47,7 @@ const CHANGES: Readonly<Record<string, readonly Resource[]>> = {
 function countFlows(host: NetNamespace): { readonly near: number; readonly far: number } {
   const conntrack = host.run(() => openConntrack());
   const counts = { near: 0, far: 0 };
-  conntrack.forEachFlow(({ original }: Flow) => {
+  conntrack.forEachFlow(({ original }: ConntrackFlow) => {
     if (original.source === "10.65.1.11") counts.near++;
     else if (original.source === "10.65.2.11") counts.far++;
   });

@@ -11,7 +11,7 @@ import { execFileSync } from "node:child_process";
 import { after, before, test } from "node:test";
 import { blockWorkloads } from "@bulrush/dataplane";
 import type { Resource } from "@bulrush/model";
-import { type Flow, openConntrack } from "@bulrush/netlink";
+import { type ConntrackFlow, openConntrack } from "@bulrush/netlink";
 import { openNftConnection } from "@bulrush/nftables";
 import { type ExpectedProbe, mismatches } from "../../harness/lab/cells.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
@@ -166,7 +166,7 @@ function defineTests(): void {
    * Lists the node's conntrack entries. /proc/net/nf_conntrack will not do: each read resumes at a position, so it skips
    * a live entry for every earlier one that has expired since the previous read.
    */
-  function trackedFlows(): Flow[] {
+  function trackedFlows(): ConntrackFlow[] {
     const conntrack = lab.namespaceOf(NODE).run(() => openConntrack());
     try {
       return conntrack.flows();

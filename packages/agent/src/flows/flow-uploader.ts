@@ -4,7 +4,7 @@ import type { NodeProblem } from "@bulrush/proto";
 import { type FlowUpload, MAX_REPEAT_DELAY_MS } from "@bulrush/proto/flows";
 import type { Logger } from "@bulrush/runtime";
 import type { ManagerClient, UploadResult } from "./manager-client.ts";
-import type { Batch, Spool } from "./spool.ts";
+import type { UploadBatch, Spool } from "./spool.ts";
 import { TicketCache } from "./ticket-cache.ts";
 
 /** An upload without flows tells the manager that the node was observed. */
@@ -20,11 +20,11 @@ const NOTICE_AFTER_MS = 30_000;
 
 /** An upload that the manager may already have stored, and that therefore cannot change. */
 interface Upload extends Omit<FlowUpload, "sentMs" | "flows" | "repeats"> {
-  readonly batch: Batch;
+  readonly batch: UploadBatch;
 }
 
 /** The progress that the next process continues. Supports structured cloning. */
-export interface Progress {
+export interface UploadProgress {
   /** The end of the period that earlier uploads have covered. */
   coveredMs: number;
   pending: Upload | undefined;
@@ -35,7 +35,7 @@ export interface Progress {
 interface UploaderOptions {
   readonly node: string;
   readonly spool: Spool;
-  readonly progress: Progress;
+  readonly progress: UploadProgress;
   readonly client: Pick<ManagerClient, "upload" | "isExpected">;
   /** The clock of the flows' times. It never steps. */
   readonly clock: Pick<Clock, "nowMs">;

@@ -1,7 +1,7 @@
 import { gunzipSync } from "node:zlib";
 import { putRecent } from "@bulrush/base";
 import type { RepeatedFlow, UploadedFlow, UploadReceipt } from "@bulrush/proto/flows";
-import type { Batch } from "./spool.ts";
+import type { UploadBatch } from "./spool.ts";
 
 /** Cached tickets for repeated flows. Beyond this number, the least recently used is evicted. */
 const MAX_TICKETS = 8192;
@@ -24,7 +24,7 @@ export class TicketCache {
   readonly #tickets = new Map<string, string>();
 
   /** Replaces each flow that has a ticket with a repeat. */
-  encode(batch: Batch): EncodedBatch {
+  encode(batch: UploadBatch): EncodedBatch {
     const encoded: EncodedBatch = { flows: [], flowKeys: [], repeats: [], repeatKeys: [] };
     const flows = JSON.parse(gunzipSync(batch.data).toString()) as UploadedFlow[];
     for (const [index, flow] of flows.entries()) {

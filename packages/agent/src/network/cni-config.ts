@@ -2,7 +2,7 @@ import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { ignoreMissing } from "@bulrush/base";
-import type { PodNetwork } from "@bulrush/calc";
+import type { NodePodCidr } from "@bulrush/calc";
 import type { FelixConfig } from "@bulrush/config";
 import { CNI_NETWORK_NAME } from "@bulrush/dataplane";
 import { isObject } from "@bulrush/model";
@@ -51,7 +51,7 @@ export function leadsToGate(text: string): boolean {
  * Writes the pod network's CNI configuration and removes Bulrush's other configurations. The plugins are ptp,
  * host-local, portmap and Bulrush's gate plugin, which blocks new pods until policy is programmed. `mtu` is in bytes.
  */
-export function writeNetworkConfig(paths: CniPaths, networks: readonly PodNetwork[], mtu: number): Promise<void> {
+export function writeNetworkConfig(paths: CniPaths, networks: readonly NodePodCidr[], mtu: number): Promise<void> {
   return activate(paths.CNIConfDir, NETWORK_CONFIG, {
     // Use CNI specification 0.4.0, because plugins already on the host may not support 1.0.0.
     cniVersion: "0.4.0",
@@ -65,7 +65,7 @@ export function writeNetworkConfig(paths: CniPaths, networks: readonly PodNetwor
 }
 
 /** Returns whether Bulrush's CNI configuration on disk allocates addresses from exactly `networks`. */
-export async function isConfiguredFor(confDir: string, networks: readonly PodNetwork[]): Promise<boolean> {
+export async function isConfiguredFor(confDir: string, networks: readonly NodePodCidr[]): Promise<boolean> {
   const [ptp] = (await readConfig(confDir, NETWORK_CONFIG)).list?.plugins ?? [];
   return isObject(ptp) && isDeepStrictEqual(ptp["ipam"], ipamConfig(networks));
 }
@@ -75,7 +75,7 @@ export function gateConfig({ CNIGateFile }: CniPaths): unknown {
   return { type: GATE_PLUGIN, gateFile: CNIGateFile };
 }
 
-function ipamConfig(networks: readonly PodNetwork[]): unknown {
+function ipamConfig(networks: readonly NodePodCidr[]): unknown {
   // Keep host-local's default dataDir, which survives a reboot. Otherwise allocation would start over, and pods would
   // get addresses that the datastore still attributes to other pods.
   return {

@@ -1,7 +1,7 @@
 import { type FSWatcher, watch } from "node:fs";
 import { join } from "node:path";
 import { type Clock, messageOf, sleep } from "@bulrush/base";
-import { isBgpNode, type PodNetwork, podNetworks } from "@bulrush/calc";
+import { isBgpNode, type NodePodCidr, podNetworks } from "@bulrush/calc";
 import type { FelixConfig } from "@bulrush/config";
 import { type FromDataplane, MIN_MTU } from "@bulrush/dataplane";
 import { type NodeNetwork, publishNodeNetwork, runtimeNetworkError } from "@bulrush/datastore";
@@ -361,7 +361,7 @@ export class CniController implements AgentListener {
   }
 
   /** Returns the pod MTU with VXLAN, or why pods cannot start yet. */
-  async #tunneledMtu(kernel: RouteConnection, networks: readonly PodNetwork[]): Promise<number | Readiness> {
+  async #tunneledMtu(kernel: RouteConnection, networks: readonly NodePodCidr[]): Promise<number | Readiness> {
     const mtu = tunnelMtu(kernel, networks);
     if (mtu === undefined) return notReady("Waiting for the VXLAN tunnel");
     // Use the MTU from the dataplane's MTU file if it is lower, because it also accounts for WireGuard overhead.
@@ -369,7 +369,7 @@ export class CniController implements AgentListener {
   }
 
   /** Returns the pod MTU with BGP, or why pods cannot start yet. */
-  async #routedMtu(node: NodeResource, networks: readonly PodNetwork[]): Promise<number | Readiness> {
+  async #routedMtu(node: NodeResource, networks: readonly NodePodCidr[]): Promise<number | Readiness> {
     // Outgoing NAT covers the node's pod CIDRs only once the stream shows that it has joined.
     if (!isBgpNode(node)) return notReady("Waiting for the Node's addresses to be published");
     const { MTUFile, NetworkingMTU } = this.#config;

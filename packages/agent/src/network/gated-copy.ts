@@ -38,7 +38,7 @@ const GATE_VERSIONS = /^(?:|0\.[1-4]\.0|0\.3\.1|1\.[01]\.0)$/;
 const ISTIO = "istio-cni";
 
 /** The result of {@link placeGate}. */
-export type Placement =
+export type GatePlacement =
   /** The directory has no configuration of another CNI. An earlier copy stays in place. */
   | { readonly state: "empty" }
   /** The runtime could not run the gate, so it was removed. `reason` includes a remedy. */
@@ -53,7 +53,7 @@ export type Placement =
  * Idempotent. Calls `onWrite` if the copy had to be written.
  * @throws If the primary configuration is unreadable or invalid. An earlier copy then stays in place.
  */
-export async function placeGate(paths: CniPaths, onWrite: () => void): Promise<Placement> {
+export async function placeGate(paths: CniPaths, onWrite: () => void): Promise<GatePlacement> {
   const confDir = paths.CNIConfDir;
   await removeFiles([join(confDir, NETWORK_CONFIG)]);
   const files = await readConfigs(confDir);

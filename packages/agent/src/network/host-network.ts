@@ -1,5 +1,5 @@
 import { minOf } from "@bulrush/base";
-import type { PodNetwork } from "@bulrush/calc";
+import type { NodePodCidr } from "@bulrush/calc";
 import { VXLAN_DEVICE } from "@bulrush/dataplane";
 import { compareAddresses, type Family, formatAddress, parseCidr } from "@bulrush/ip";
 import { type NodeResource, reportedAddresses } from "@bulrush/model";
@@ -40,7 +40,7 @@ export function detectNodeAddress(kernel: RouteConnection, node: NodeResource, f
 /**
  * Returns the lowest MTU of the VXLAN devices of `networks`, or `undefined` until the dataplane has set up all of them.
  */
-export function tunnelMtu(kernel: RouteConnection, networks: readonly PodNetwork[]): number | undefined {
+export function tunnelMtu(kernel: RouteConnection, networks: readonly NodePodCidr[]): number | undefined {
   const addresses = kernel.addresses();
   const links = kernel.links();
   const mtus = networks.map(({ family, tunnelAddress }) => {

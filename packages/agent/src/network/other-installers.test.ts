@@ -9,7 +9,7 @@ import { describe, test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import { tempDirectory } from "@bulrush/testkit";
-import { type Placement, placeGate, removeGate } from "./gated-copy.ts";
+import { type GatePlacement, placeGate, removeGate } from "./gated-copy.ts";
 import { removeCniFiles } from "./remove-cni-files.ts";
 
 const GATE = "bulrush-gate";
@@ -304,7 +304,7 @@ async function next(host: Host, installer: Installer, previous: State, event: Ev
 }
 
 /** Runs both installers in turn until neither changes a file, and updates `state`. */
-async function settle(host: Host, installer: Installer, state: State): Promise<Placement | undefined> {
+async function settle(host: Host, installer: Installer, state: State): Promise<GatePlacement | undefined> {
   for (let round = 0; round < 4; round++) {
     const before = host.save();
     if (state.picked !== undefined) state.picked = installer.react?.(host, state.picked) ?? state.picked;

@@ -25,8 +25,10 @@ interface Rig {
   ready: boolean;
 }
 
-function rig(options: { slowDataplane?: boolean; shedSteps?: number; store?: CalcDriverOptions["store"] } = {}): Rig {
-  let { shedSteps = 0 } = options;
+function rig(
+  options: { slowDataplane?: boolean; restoreSteps?: number; store?: CalcDriverOptions["store"] } = {},
+): Rig {
+  let { restoreSteps = 0 } = options;
   const clock = new ManualClock(1000);
   const log: string[] = [];
   const waiting: (() => void)[] = [];
@@ -57,12 +59,12 @@ function rig(options: { slowDataplane?: boolean; shedSteps?: number; store?: Cal
       log.push(`graph ${status}`);
     }
     override get isRestoring(): boolean {
-      return shedSteps > 0;
+      return restoreSteps > 0;
     }
     override flush(maxRestoredSets = Infinity): void {
       log.push("flush");
-      if (shedSteps > 0 && maxRestoredSets > 0) {
-        shedSteps--;
+      if (restoreSteps > 0 && maxRestoredSets > 0) {
+        restoreSteps--;
         this.#sink(message("restored"));
       }
       for (const queued of queue.splice(0)) this.#sink(queued);
@@ -164,8 +166,8 @@ test("CalcDriver accepts updates but defers flushing while the dataplane is busy
   assert.deepEqual(setup.log.slice(2), ["flush", "send r2"]);
 });
 
-test("CalcDriver restores shed policies at a fixed pace, with or without other updates", async () => {
-  const setup = rig({ shedSteps: 3 });
+test("CalcDriver restores rejected policies at a fixed pace, with or without other updates", async () => {
+  const setup = rig({ restoreSteps: 3 });
   const steps = (): number => setup.log.filter((line) => line === "send restored").length;
   await toInSync(setup);
   await setup.clock.advance(100);

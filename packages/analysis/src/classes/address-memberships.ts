@@ -5,7 +5,7 @@ import type { DataplaneRule } from "@bulrush/proto";
 import { netsOf } from "./policy-chain.ts";
 
 /** The fact that an address is in a CIDR or IP set that a rule can test. */
-export interface Membership {
+export interface AddressMembership {
   /** The CIDR or IP set ID that contains the address, as written in the rules. */
   readonly reference: string;
   /**
@@ -20,9 +20,9 @@ export interface Membership {
  */
 export class AddressMemberships {
   /** The memberships of each address that a rule or IP set lists individually. */
-  readonly #exact = new Map<string, Membership[]>();
-  readonly #networks = new CidrTrie<Membership[]>();
-  readonly #memberships = new Map<string, Membership>();
+  readonly #exact = new Map<string, AddressMembership[]>();
+  readonly #networks = new CidrTrie<AddressMembership[]>();
+  readonly #memberships = new Map<string, AddressMembership>();
 
   /** Indexes the IP sets of `states` and the CIDRs of `rules`. */
   constructor(states: readonly DataplaneState[], rules: readonly DataplaneRule[]) {
@@ -38,7 +38,7 @@ export class AddressMemberships {
   }
 
   /** Returns the memberships of an address in a canonical order. */
-  of(address: Address): readonly Membership[] {
+  of(address: Address): readonly AddressMembership[] {
     const found = new Set(this.#exact.get(formatAddress(address)));
     for (const [, memberships] of this.#networks.ancestors(cidrOf(address)))
       for (const membership of memberships) found.add(membership);
@@ -61,12 +61,12 @@ export class AddressMemberships {
     return this.#exact.keys();
   }
 
-  #membership(reference: string, detail: string): Membership {
+  #membership(reference: string, detail: string): AddressMembership {
     const key = `${reference} ${detail}`;
     return getOrInsert(this.#memberships, key, () => ({ reference, id: this.#memberships.size }));
   }
 
-  #add(text: string, membership: Membership): void {
+  #add(text: string, membership: AddressMembership): void {
     const cidr = parseCidr(text);
     if (cidr === undefined) return;
     if (isHostCidr(cidr)) getOrInsert(this.#exact, formatAddress(cidr), () => []).push(membership);

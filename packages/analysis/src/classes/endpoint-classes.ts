@@ -4,23 +4,23 @@ import type { Address } from "@bulrush/ip";
 import type { DataplaneHostEndpoint } from "@bulrush/proto";
 import { endAddresses, type Explainer, type FlowEnd, hostEndpointNode, type ResolvedEnd } from "@bulrush/verdict";
 import type { AddressMemberships } from "./address-memberships.ts";
-import { hostChains, type PolicyChain } from "./policy-chain.ts";
+import { hostChains, type EndpointPolicies } from "./policy-chain.ts";
 
 /** A workload endpoint or host endpoint in one state. */
-export interface Endpoint {
+export interface AnalyzedEndpoint {
   /** The workload endpoint's ID as text, or `hostendpoint:node/name`. */
   readonly id: string;
   readonly end: FlowEnd;
   readonly resolved: ResolvedEnd;
   /** The first IPv4 and IPv6 addresses, which flow evaluation uses. */
   readonly addresses: readonly Address[];
-  readonly chain: PolicyChain;
+  readonly chain: EndpointPolicies;
   /** The policies of the host endpoints that the endpoint's traffic may traverse. */
-  readonly hosts: readonly PolicyChain[];
+  readonly hosts: readonly EndpointPolicies[];
 }
 
 /** One endpoint in each of the classified states, or undefined where it does not exist. */
-export type EndpointVersions = readonly (Endpoint | undefined)[];
+export type EndpointVersions = readonly (AnalyzedEndpoint | undefined)[];
 
 /**
  * Groups workload and host endpoints into classes that policy treats identically in every state. Workloads come
@@ -32,7 +32,7 @@ export type EndpointVersions = readonly (Endpoint | undefined)[];
 export function classifyEndpoints(
   explainers: readonly Explainer[],
   memberships: AddressMemberships,
-  nodeKeyOf: (endpoint: Endpoint, index: number) => unknown,
+  nodeKeyOf: (endpoint: AnalyzedEndpoint, index: number) => unknown,
 ): readonly (readonly EndpointVersions[])[] {
   const workloads = versionsOf(explainers, (state) =>
     [...state.workloadEndpoints].map(([id, workload]) => workloadEndpoint(state, id, workload)),
@@ -40,7 +40,7 @@ export function classifyEndpoints(
   const hosts = versionsOf(explainers, (state) =>
     [...state.hostEndpoints].map(([id, host]) => hostEndpoint(state, id, host)),
   );
-  const keyOf = (endpoint: Endpoint | undefined, i: number): unknown => {
+  const keyOf = (endpoint: AnalyzedEndpoint | undefined, i: number): unknown => {
     if (endpoint === undefined) return null;
     return [endpoint.chain, endpoint.addresses.map((address) => memberships.keyOf(address)), nodeKeyOf(endpoint, i)];
   };
@@ -50,10 +50,10 @@ export function classifyEndpoints(
 
 function versionsOf(
   explainers: readonly Explainer[],
-  list: (state: DataplaneState) => readonly Endpoint[],
+  list: (state: DataplaneState) => readonly AnalyzedEndpoint[],
 ): EndpointVersions[] {
   const byState = explainers.map(({ state }) => new Map(list(state).map((endpoint) => [endpoint.id, endpoint])));
-  const rows = new Map<string, (Endpoint | undefined)[]>();
+  const rows = new Map<string, (AnalyzedEndpoint | undefined)[]>();
   for (const [i, explainer] of explainers.entries()) {
     const ordinals = new Map<string, number>();
     for (const endpoint of [...(byState[i]?.values() ?? [])].sort((a, b) => compareStrings(a.id, b.id))) {
@@ -70,7 +70,7 @@ function versionsOf(
   return [...rows.values()];
 }
 
-function workloadEndpoint(state: DataplaneState, id: string, workload: StateWorkload): Endpoint {
+function workloadEndpoint(state: DataplaneState, id: string, workload: StateWorkload): AnalyzedEndpoint {
   const resolved = { workload, host: undefined, address: undefined };
   const { tiers, profile_ids, state: attributes } = workload.endpoint;
   // A profile without rules, such as that of a ServiceAccount, decides nothing and must not separate endpoints.
@@ -83,7 +83,7 @@ function workloadEndpoint(state: DataplaneState, id: string, workload: StateWork
   return { id, end: { endpoint: workload.id }, resolved, addresses: addressesOf(state, resolved), chain, hosts };
 }
 
-function hostEndpoint(state: DataplaneState, id: string, endpoint: DataplaneHostEndpoint): Endpoint {
+function hostEndpoint(state: DataplaneState, id: string, endpoint: DataplaneHostEndpoint): AnalyzedEndpoint {
   const { tiers, untracked_tiers, pre_dnat_tiers, forward_tiers } = endpoint;
   const host = { name: hostEndpointNode(id), endpoint: id };
   const resolved = { workload: undefined, host, address: undefined };

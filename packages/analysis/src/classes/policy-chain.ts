@@ -4,7 +4,7 @@ import type { DataplaneRule, TierInfo } from "@bulrush/proto";
 import { builtInMatches, type Explainer, hostEndpointNode, hostEndpointsOf, ruleListOf } from "@bulrush/verdict";
 
 /** The tiers and profiles that apply to one endpoint, in evaluation order. */
-export interface PolicyChain {
+export interface EndpointPolicies {
   readonly tiers: readonly TierInfo[];
   readonly profiles: readonly string[];
   /**
@@ -18,7 +18,7 @@ export interface PolicyChain {
 export const HOST_STAGES = ["untracked_tiers", "pre_dnat_tiers", "forward_tiers", "tiers"] as const;
 
 /** Returns the host endpoint policies of a node. A workload's traffic does not traverse the normal stage. */
-export function hostChains(state: DataplaneState, node: string | undefined, isHost: boolean): PolicyChain[] {
+export function hostChains(state: DataplaneState, node: string | undefined, isHost: boolean): EndpointPolicies[] {
   if (node === undefined) return [];
   return hostEndpointsOf(state, node).flatMap(({ endpoint }) => {
     const stages = HOST_STAGES.filter((stage) => (stage === "tiers" ? isHost : endpoint[stage].length > 0));
@@ -29,7 +29,7 @@ export function hostChains(state: DataplaneState, node: string | undefined, isHo
 /** Returns the rules of a chain's policies and profiles for one direction, including those of staged policies. */
 export function chainRules(
   state: DataplaneState,
-  { tiers, profiles }: PolicyChain,
+  { tiers, profiles }: EndpointPolicies,
   direction: Direction,
 ): readonly DataplaneRule[] {
   const ids = tiers.flatMap((tier) => tier[`${direction}_policies`]);

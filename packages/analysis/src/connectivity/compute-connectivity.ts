@@ -13,19 +13,19 @@ import { LimitReached } from "../peers/search.ts";
 import { builtInMatches, type Explainer, FlowError, isDomainName } from "@bulrush/verdict";
 import { ConnectionTable, type Target } from "./connection-table.ts";
 import type { Connectivity, ConnectivityOptions, Peer } from "./connectivity.ts";
-import { allNodeAddresses, classifyMembers, type Member, sourceAddresses } from "./members.ts";
+import { addressesOfAllNodes, classifyMembers, type ConnectivityMember, sourceAddresses } from "./members.ts";
 import { isShareNamed, overlaps, type Share, sharesOf } from "./peers.ts";
-import { type Party, Reachability } from "./reachability.ts";
+import { type ReachableParty, Reachability } from "./reachability.ts";
 
 /** The defaults of `maxSteps` and `maxConnections`. */
 export const CONNECTIVITY_LIMITS = { maxSteps: 5_000_000, maxConnections: 100_000 } as const;
 
 /** A party with the peers, or the external addresses, that it represents. */
 interface Group {
-  readonly party: Party;
+  readonly party: ReachableParty;
   readonly targets: readonly Target[];
   /** The memberships of every address from which the party may send. Defaults to those of `party`. */
-  readonly sourceMemberships?: Party["memberships"];
+  readonly sourceMemberships?: ReachableParty["memberships"];
 }
 
 type TargetFilter = (target: Target) => boolean;
@@ -59,7 +59,7 @@ export function computeConnectivity(explainer: Explainer, options: ConnectivityO
     ...allRules(explainer),
     ...builtInMatches(explainer.state, settings),
   ]);
-  const nodeAddresses = allNodeAddresses(explainer);
+  const nodeAddresses = addressesOfAllNodes(explainer);
   const external = classifyExternal(states, memberships, nodeAddresses);
   const classes = classifyMembers(explainer, memberships, external, hostNetworkPods);
   const shares = sharesOf(explainer, classes, options);
@@ -122,11 +122,11 @@ function groupsOf(
   family: Family,
   explainer: Explainer,
   memberships: AddressMemberships,
-  classes: readonly (readonly Member[])[],
+  classes: readonly (readonly ConnectivityMember[])[],
   shares: readonly (readonly Share[])[],
   external: readonly ExternalClass[],
 ): readonly Group[] {
-  const nodeOf = ({ resolved }: Member): string | undefined => resolved.workload?.id.hostname;
+  const nodeOf = ({ resolved }: ConnectivityMember): string | undefined => resolved.workload?.id.hostname;
   const internal = classes.flatMap((members, i) => {
     const endpoint = must(members[0], "endpoint");
     const address = endpoint.addresses.find((candidate) => candidate.family === family);

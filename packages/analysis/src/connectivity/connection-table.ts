@@ -3,14 +3,14 @@ import { type Address, type Family, formatAddress } from "@bulrush/ip";
 import type { AddressBlock, ExternalClass } from "../classes/external-addresses.ts";
 import { samplePacket, type TrafficSet, unionOf } from "../classes/traffic-set.ts";
 import type { Flow, FlowEnd } from "@bulrush/verdict";
-import type { Connection, Peer } from "./connectivity.ts";
+import type { PermittedConnection, Peer } from "./connectivity.ts";
 import { networkPeers, type Share } from "./peers.ts";
 
 /** One end of the traffic that is added to a {@link ConnectionTable}. */
 export type Target = Share | ExternalClass;
 
 /** A connection with its peers instead of their IDs. */
-interface Row extends Omit<Connection, "from" | "to"> {
+interface Row extends Omit<PermittedConnection, "from" | "to"> {
   readonly from: Peer;
   readonly to: Peer;
 }
@@ -89,7 +89,7 @@ function blocksOf({ from, to }: Cell): readonly AddressBlock[] {
   return [from, to].flatMap((target) => ("peer" in target ? [] : target.blocks));
 }
 
-function summarize({ from, to, sets, pairs }: Cell): Pick<Connection, "traffic" | "isPartial"> {
+function summarize({ from, to, sets, pairs }: Cell): Pick<PermittedConnection, "traffic" | "isPartial"> {
   const isSamePeer = "peer" in from && "peer" in to && from.peer === to.peer;
   const allPairs = (podsOf(from) ?? 1) * ((podsOf(to) ?? 1) - (isSamePeer ? 1 : 0));
   const traffic = sets.size === 1 ? must([...sets][0], "traffic") : unionOf([...sets].flat());

@@ -58,7 +58,7 @@ export interface Peer {
 }
 
 /** The traffic that policy allows one peer to initiate to another. Replies are always allowed. */
-export interface Connection {
+export interface PermittedConnection {
   /** The ID of the source peer. It equals `to` for traffic between different pods of one peer. */
   readonly from: string;
   readonly to: string;
@@ -79,12 +79,12 @@ export interface Connectivity {
   /** The workloads in the selected namespaces, even if isolated, and all other ends of `connections`. Sorted by ID. */
   readonly peers: readonly Peer[];
   /** Sorted by source and destination. At least one end of each is a workload or namespace. */
-  readonly connections: readonly Connection[];
+  readonly connections: readonly PermittedConnection[];
   /** One message for each limit that was reached. The listed traffic is still allowed, but more may be. */
   readonly incomplete: readonly string[];
 }
 
 /** Connectivity that may include possible peers, whose connections have no example. */
 export interface Listing extends Omit<Connectivity, "connections"> {
-  readonly connections: readonly Omit<Connection, "example">[];
+  readonly connections: readonly Omit<PermittedConnection, "example">[];
 }

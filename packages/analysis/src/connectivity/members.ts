@@ -2,15 +2,15 @@ import { must } from "@bulrush/base";
 import { type Address, canonicalAddress, formatAddress, parseAddress } from "@bulrush/ip";
 import type { PodResource } from "@bulrush/model";
 import type { AddressMemberships } from "../classes/address-memberships.ts";
-import { classifyEndpoints, type Endpoint } from "../classes/endpoint-classes.ts";
+import { classifyEndpoints, type AnalyzedEndpoint } from "../classes/endpoint-classes.ts";
 import type { ExternalClass } from "../classes/external-addresses.ts";
-import { hostChains, type PolicyChain } from "../classes/policy-chain.ts";
+import { hostChains, type EndpointPolicies } from "../classes/policy-chain.ts";
 import { dropSettingsKey, type Explainer, podOwner } from "@bulrush/verdict";
 
 /** A workload endpoint, a host endpoint, or a pod that uses the host network. */
-export interface Member extends Omit<Endpoint, "chain"> {
+export interface ConnectivityMember extends Omit<AnalyzedEndpoint, "chain"> {
   /** Absent for a pod that uses the host network. */
-  readonly chain?: PolicyChain;
+  readonly chain?: EndpointPolicies;
   /** The pod and its workload, each as `namespace/name`. Absent for a host endpoint. */
   readonly pod?: { readonly name: string; readonly owner: string };
   /** The node whose addresses a host endpoint or a pod in the host network sends from. */
@@ -18,13 +18,13 @@ export interface Member extends Omit<Endpoint, "chain"> {
 }
 
 /** Returns the addresses from which a member may send: its own, and the other addresses of its `node`. */
-export function sourceAddresses({ state }: Explainer, { addresses, node }: Member): readonly Address[] {
+export function sourceAddresses({ state }: Explainer, { addresses, node }: ConnectivityMember): readonly Address[] {
   const others = node === undefined ? [] : (state.hostMetadata.get(node)?.other_addrs ?? []);
   return [...addresses, ...others.flatMap((text) => parseAddress(text) ?? [])];
 }
 
 /** Returns the addresses of all Nodes in canonical form. */
-export function allNodeAddresses({ state }: Explainer): ReadonlySet<string> {
+export function addressesOfAllNodes({ state }: Explainer): ReadonlySet<string> {
   const nets = state.hostMetadata
     .values()
     .flatMap((node) => [node.ipv4_addr, node.ipv6_addr, ...(node.other_addrs ?? [])]);
@@ -37,13 +37,13 @@ export function classifyMembers(
   memberships: AddressMemberships,
   external: readonly ExternalClass[],
   hostNetworkPods: readonly PodResource[],
-): readonly (readonly Member[])[] {
-  const nodeKeyOf = ({ hosts, resolved }: Endpoint): unknown => {
+): readonly (readonly ConnectivityMember[])[] {
+  const nodeKeyOf = ({ hosts, resolved }: AnalyzedEndpoint): unknown => {
     const node = resolved.workload?.id.hostname ?? "";
     return hosts.length > 0 ? node : dropSettingsKey(explainer.settingsOf(node));
   };
   const classes = classifyEndpoints([explainer], memberships, nodeKeyOf).map((members) =>
-    members.map(([only]): Member => {
+    members.map(([only]): ConnectivityMember => {
       const endpoint = must(only, "endpoint");
       const id = endpoint.resolved.workload?.id;
       return id === undefined
@@ -51,7 +51,7 @@ export function classifyMembers(
         : { ...endpoint, pod: { name: id.workload, owner: explainer.ownerOf(id) } };
     }),
   );
-  const pods = hostNetworkPods.map(({ metadata, spec, status }): Member => {
+  const pods = hostNetworkPods.map(({ metadata, spec, status }): ConnectivityMember => {
     const name = `${metadata.namespace ?? "default"}/${metadata.name}`;
     const node = spec?.nodeName ?? "";
     const hosts = hostChains(explainer.state, node, true);
@@ -71,8 +71,8 @@ export function classifyMembers(
       pod: { name, owner: podOwner(name, metadata.generateName, new Map(Object.entries(metadata.labels ?? {}))) },
     };
   });
-  const nodes = allNodeAddresses(explainer);
-  const keyOf = (member: Member): string =>
+  const nodes = addressesOfAllNodes(explainer);
+  const keyOf = (member: ConnectivityMember): string =>
     JSON.stringify([
       sourceAddresses(explainer, member).map((address) => [
         memberships.keyOf(address),

@@ -3,24 +3,24 @@ import { type Cidr, containsAddress, containsCidr, formatCidr, parseCidr } from 
 import type { AddressBlock } from "../classes/external-addresses.ts";
 import type { Explainer } from "@bulrush/verdict";
 import type { ConnectivityOptions, Peer } from "./connectivity.ts";
-import type { Member } from "./members.ts";
+import type { ConnectivityMember } from "./members.ts";
 
 /** The endpoints of one class that belong to one peer. */
 export interface Share {
   readonly peer: Peer;
-  readonly endpoints: readonly Member[];
+  readonly endpoints: readonly ConnectivityMember[];
 }
 
 /** Assigns the endpoints of each class to peers. The result has one entry for each class. */
 export function sharesOf(
   explainer: Explainer,
-  classes: readonly (readonly Member[])[],
+  classes: readonly (readonly ConnectivityMember[])[],
   { groupBy = "workload", namespaces }: ConnectivityOptions,
 ): readonly (readonly Share[])[] {
   const isCollapsed = (namespace: string): boolean =>
     namespace !== "" &&
     (groupBy === "namespace" || (groupBy === "other-namespaces" && namespaces?.includes(namespace) === false));
-  const groupOf = ({ id, pod, resolved }: Member): Peer => {
+  const groupOf = ({ id, pod, resolved }: ConnectivityMember): Peer => {
     if (pod === undefined) return { id, kind: "host" };
     const namespace = pod.owner.slice(0, Math.max(0, pod.owner.indexOf("/")));
     if (isCollapsed(namespace)) return { id: namespace, kind: "namespace", namespace };
@@ -49,7 +49,7 @@ export function sharesOf(
 }
 
 /** Returns the pod's name without its namespace, or the endpoint's ID if the pod has several endpoints. */
-function podName({ state }: Explainer, { id, pod }: Member): string {
+function podName({ state }: Explainer, { id, pod }: ConnectivityMember): string {
   const name = pod?.name ?? "";
   return state.endpointsOfWorkload(name).length > 1 ? id : name.slice(name.indexOf("/") + 1);
 }

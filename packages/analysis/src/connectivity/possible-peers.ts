@@ -3,7 +3,7 @@ import type { Family } from "@bulrush/ip";
 import type { Direction } from "@bulrush/model";
 import { ruleListOf } from "@bulrush/verdict";
 import { type Traffic, unionOf } from "../classes/traffic-set.ts";
-import { Cluster, type Input } from "../peers/cluster.ts";
+import { AnalyzedCluster, type Input } from "../peers/cluster.ts";
 import { Distinctions } from "../peers/distinctions.ts";
 import { Explorer, MAX_ALTERNATIVES, type DifferenceListener } from "../peers/explore.ts";
 import { Names } from "../peers/names.ts";
@@ -21,7 +21,7 @@ import type { Connectivity, ConnectivityOptions, Listing, Peer } from "./connect
  */
 export function withPossiblePeers(known: Connectivity, input: Input, options: ConnectivityOptions): Listing {
   const { maxSteps = CONNECTIVITY_LIMITS.maxSteps, namespaces, groupBy } = options;
-  const cluster = new Cluster([input]);
+  const cluster = new AnalyzedCluster([input]);
   const parties = {
     cluster,
     search: new Search(cluster, maxSteps),

@@ -2,7 +2,7 @@ import { getOrInsert } from "@bulrush/base";
 import { type Address, type Family, formatAddress } from "@bulrush/ip";
 import type { Direction } from "@bulrush/model";
 import type { DataplaneRule } from "@bulrush/proto";
-import type { AddressMemberships, Membership } from "../classes/address-memberships.ts";
+import type { AddressMemberships, AddressMembership } from "../classes/address-memberships.ts";
 import { chainRules } from "../classes/policy-chain.ts";
 import type { TrafficClassifier } from "../classes/traffic-classes.ts";
 import {
@@ -21,21 +21,21 @@ import {
   evaluateWorkload,
   type Explainer,
   type MatchContext,
-  parseProtocol,
+  parseFlowProtocol,
   type ResolvedEnd,
   sourceToRemotePod,
 } from "@bulrush/verdict";
 import { Distinctions } from "../peers/distinctions.ts";
-import type { Member } from "./members.ts";
+import type { ConnectivityMember } from "./members.ts";
 
 /** A class of endpoints or external addresses, or a domain name, in one IP version. */
-export interface Party {
+export interface ReachableParty {
   readonly address: Address | undefined;
-  readonly memberships: readonly Membership[];
+  readonly memberships: readonly AddressMembership[];
   /** The endpoint that represents the class. */
-  readonly endpoint?: Member;
+  readonly endpoint?: ConnectivityMember;
   /** A member on a different node from `endpoint`, if the class has one. */
-  readonly remote?: Member | undefined;
+  readonly remote?: ConnectivityMember | undefined;
   readonly domain?: string;
 }
 
@@ -58,7 +58,7 @@ interface Context {
 }
 
 /** A peer that no CIDR or IP set contains. */
-const UNMATCHED_PEER: Party = { address: undefined, memberships: [] };
+const UNMATCHED_PEER: ReachableParty = { address: undefined, memberships: [] };
 const EXTERNAL_END: ResolvedEnd = { workload: undefined, host: undefined, address: undefined };
 
 /**
@@ -70,7 +70,7 @@ const EXTERNAL_END: ResolvedEnd = { workload: undefined, host: undefined, addres
 export class Reachability {
   readonly #context: Context;
   readonly #family: Family;
-  readonly #sides = { egress: new Map<Party, Side>(), ingress: new Map<Party, Side>() };
+  readonly #sides = { egress: new Map<ReachableParty, Side>(), ingress: new Map<ReachableParty, Side>() };
   readonly #sets = new Map<string, TrafficSet>([[JSON.stringify(ALL_TRAFFIC), ALL_TRAFFIC]]);
   readonly #intersections = new Map<TrafficSet, Map<TrafficSet, TrafficSet>>();
   /** The built-in rules, by direction and `dropSettingsKey`. */
@@ -82,7 +82,7 @@ export class Reachability {
   }
 
   /** Returns the traffic that a member of `source` may send to a different member of `destination`. */
-  between(sender: Party, destination: Party): TrafficSet {
+  between(sender: ReachableParty, destination: ReachableParty): TrafficSet {
     const source = this.#withSourceAddress(sender, destination);
     const egressByPolicy = this.#allowed(source, "egress", destination);
     const egress = this.#withoutBuiltInDrops(egressByPolicy, source, destination);
@@ -94,7 +94,7 @@ export class Reachability {
   }
 
   /** Gives a party in the host network the address from which its node reaches the pods of `destination`. */
-  #withSourceAddress(source: Party, destination: Party): Party {
+  #withSourceAddress(source: ReachableParty, destination: ReachableParty): ReachableParty {
     const { explainer, memberships } = this.#context;
     const name = source.endpoint?.node;
     if (name === undefined) return source;
@@ -108,19 +108,19 @@ export class Reachability {
   }
 
   /** Returns whether `party` allows any traffic with peers that none of its `references` contains. */
-  isOpen(party: Party, direction: Direction): boolean {
+  isOpen(party: ReachableParty, direction: Direction): boolean {
     return this.#allowed(party, direction, UNMATCHED_PEER).length > 0;
   }
 
   /** Returns the policy of a workload in one direction. Any other party has no rules. */
-  side(party: Party, direction: Direction): Side {
+  side(party: ReachableParty, direction: Direction): Side {
     return getOrInsert(this.#sides[direction], party, () => {
       const chain = party.endpoint?.resolved.workload && party.endpoint.chain;
       return sideOf(chain ? chainRules(this.#context.explainer.state, chain, direction) : [], direction);
     });
   }
 
-  #allowed(party: Party, direction: Direction, peer: Party): TrafficSet {
+  #allowed(party: ReachableParty, direction: Direction, peer: ReachableParty): TrafficSet {
     const workload = party.endpoint?.resolved.workload;
     if (workload === undefined) return ALL_TRAFFIC;
     const side = this.side(party, direction);
@@ -132,7 +132,7 @@ export class Reachability {
   }
 
   /** Removes what a node drops as a pod's traffic leaves the pod network, or as external traffic reaches the node. */
-  #withoutBuiltInDrops(traffic: TrafficSet, source: Party, destination: Party): TrafficSet {
+  #withoutBuiltInDrops(traffic: TrafficSet, source: ReachableParty, destination: ReachableParty): TrafficSet {
     if (traffic.length === 0 || destination.endpoint?.resolved.workload !== undefined) return traffic;
     const isOutbound = source.endpoint !== undefined;
     const node = isOutbound ? source.endpoint.resolved.workload?.id.hostname : destination.endpoint?.node;
@@ -155,7 +155,7 @@ export class Reachability {
     return allowed === ALL_TRAFFIC ? traffic : this.#intersect(traffic, allowed);
   }
 
-  #allowedByHosts(from: Party, to: Party): TrafficSet {
+  #allowedByHosts(from: ReachableParty, to: ReachableParty): TrafficSet {
     const { explainer, spend } = this.#context;
     const { state } = explainer;
     const rules = [from, to]
@@ -176,15 +176,15 @@ export class Reachability {
   /** Returns the union of the traffic classes of `rules` whose sample packet is allowed. */
   #select(
     rules: readonly DataplaneRule[],
-    source: Party,
-    { address: destination, domain }: Party,
+    source: ReachableParty,
+    { address: destination, domain }: ReachableParty,
     isAllowed: (context: MatchContext) => boolean,
   ): TrafficSet {
     const { explainer, classifier, spend } = this.#context;
     const ipVersion = this.#family;
     const contextOf = (traffic: Traffic): MatchContext => {
       const { protocol, port, sourcePort, icmp } = samplePacket(traffic);
-      const headers = { protocol: parseProtocol(protocol, ipVersion), port, sourcePort, icmp };
+      const headers = { protocol: parseFlowProtocol(protocol, ipVersion), port, sourcePort, icmp };
       const packet = {
         ipVersion,
         source: source.address,
@@ -215,12 +215,12 @@ function sideOf(rules: readonly DataplaneRule[], direction: Direction): Side {
 }
 
 /** Returns a key that is equal for peers that the rules of `side` treat alike. */
-function peerKey({ distinctions }: Side, { domain, memberships }: Party): string {
+function peerKey({ distinctions }: Side, { domain, memberships }: ReachableParty): string {
   return domain ?? distinctions.of(memberships).join();
 }
 
 /** Prefers a pod that is not on the host endpoint's node, because traffic within a node bypasses the host endpoint. */
-function representative({ endpoint, remote }: Party, other: Party): Member | undefined {
+function representative({ endpoint, remote }: ReachableParty, other: ReachableParty): ConnectivityMember | undefined {
   const node = other.endpoint?.node;
   const isOnSameNode = node !== undefined && endpoint?.resolved.workload?.id.hostname === node;
   return isOnSameNode ? (remote ?? endpoint) : endpoint;

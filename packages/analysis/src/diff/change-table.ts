@@ -1,7 +1,7 @@
 import { compareStrings, getOrInsert } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import { intersectionOf, isAllTraffic, type Traffic, unionOf } from "../classes/traffic-set.ts";
-import type { Cluster } from "../peers/cluster.ts";
+import type { AnalyzedCluster } from "../peers/cluster.ts";
 import { isClusterDns } from "../peers/cluster-dns.ts";
 import { MAX_ALTERNATIVES } from "../peers/explore.ts";
 import { type Named, Names } from "../peers/names.ts";
@@ -30,12 +30,12 @@ interface Row extends Pick<FlowChange, "before" | "after" | "sides"> {
  */
 export class ChangeTable {
   readonly #rows = new Map<string, Row>();
-  readonly #cluster: Cluster;
+  readonly #cluster: AnalyzedCluster;
   readonly #order: ReadonlyMap<Party, number>;
   readonly #names: Names;
 
   /** @param known The known parties, in the order in which to list them. */
-  constructor(cluster: Cluster, known: readonly Party[]) {
+  constructor(cluster: AnalyzedCluster, known: readonly Party[]) {
     this.#cluster = cluster;
     this.#order = new Map(known.map((party, i) => [party, i]));
     this.#names = new Names(cluster);

@@ -1,7 +1,7 @@
 import type { Family } from "@bulrush/ip";
 import { allNodeAddresses, nodeAddresses, type NodeResource, sameValue } from "@bulrush/model";
 import { netsOf } from "../classes/policy-chain.ts";
-import { Cluster, type Input } from "../peers/cluster.ts";
+import { AnalyzedCluster, type Input } from "../peers/cluster.ts";
 import { Explorer } from "../peers/explore.ts";
 import type { OpenState } from "../peers/open-state.ts";
 import { type KnownParties, knownParties, type Party } from "../peers/parties.ts";
@@ -15,7 +15,7 @@ const DIRECTIONS = ["egress", "ingress"] as const;
 
 /** What the steps of one comparison share. */
 interface Context {
-  readonly cluster: Cluster;
+  readonly cluster: AnalyzedCluster;
   readonly search: Search;
   readonly known: KnownParties;
   readonly possible: PossibleParties;
@@ -42,7 +42,7 @@ interface Context {
  */
 export function compareStates(before: Input, after: Input, maxFlows: number): Comparison {
   if (isSame(before, after)) return NO_CHANGES;
-  const cluster = new Cluster([before, after]);
+  const cluster = new AnalyzedCluster([before, after]);
   const known = knownParties(cluster);
   const possible = new PossibleParties(cluster);
   const search = new Search(cluster, maxFlows);
@@ -208,7 +208,7 @@ function isSame(before: Input, after: Input): boolean {
 }
 
 /** Returns whether the input has an IPv6 address, or a rule for IPv6 only. */
-function mentionsIpv6({ states }: Cluster, parties: readonly Party[]): boolean {
+function mentionsIpv6({ states }: AnalyzedCluster, parties: readonly Party[]): boolean {
   const rules = states.flatMap(({ state }) =>
     [...state.policies.values()].flatMap(({ policy }) => [...policy.inbound_rules, ...policy.outbound_rules]),
   );

@@ -1,6 +1,6 @@
 import type { FlowVerdict, Outcome } from "@bulrush/verdict";
 import type { Traffic } from "../classes/traffic-set.ts";
-import type { Member } from "../peers/parties.ts";
+import type { PartyMember } from "../peers/parties.ts";
 
 /** A change in the verdict or deciding rule on one side of a flow. */
 export interface SideChange {
@@ -54,7 +54,7 @@ export interface Comparison {
   /** The most traffic classes that were evaluated for one pair of endpoint classes. */
   readonly trafficClasses: number;
   /** For each class that `changes` names, the workloads that own its pods, its address ranges, or its description. */
-  readonly members: Readonly<Record<string, readonly Member[]>>;
+  readonly members: Readonly<Record<string, readonly PartyMember[]>>;
   /** Names of the endpoints that exist only in the new state. `removed` lists the endpoints only in the old state. */
   readonly added: readonly string[];
   readonly removed: readonly string[];

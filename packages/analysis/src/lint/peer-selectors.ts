@@ -1,7 +1,7 @@
 import { type Direction, type FieldPath, isObject, type JsonObject, type Policy, type Resource } from "@bulrush/model";
 import { convertResources, singleRulePolicy } from "@bulrush/convert";
 import { objectAt } from "../repository/object-at.ts";
-import { listOf, type PolicyView } from "./policy-view.ts";
+import { listInField, type PolicyView } from "./policy-view.ts";
 
 /** A rule's source or destination selector and its field path in the manifest. */
 export interface PeerSelector {
@@ -49,7 +49,7 @@ function kubernetesSelectors(policies: readonly PolicyView[]): readonly PeerSele
     for (const { direction, rules } of policy.directions) {
       const peersField = direction === "ingress" ? "from" : "to";
       for (const { path, original } of rules) {
-        for (const [i, peer] of listOf(original, peersField).entries()) {
+        for (const [i, peer] of listInField(original, peersField).entries()) {
           if (!isObject(peer) || !selects(peer)) continue;
           const name = `probe-${probes.length}`;
           locations.set(name, { policy, direction, path: [...path, peersField, i] });

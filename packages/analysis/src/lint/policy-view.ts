@@ -69,7 +69,7 @@ function directionView(direction: Direction, spec: JsonObject, v1: Policy, isCal
   return {
     direction,
     isInTypes: coversDirection(v1, direction),
-    rules: listOf(spec, direction).map((rule, i) => ({
+    rules: listInField(spec, direction).map((rule, i) => ({
       path: ["spec", direction, i],
       original: isObject(rule) ? rule : {},
       v1: isCalico ? converted.slice(i, i + 1) : [],
@@ -93,7 +93,7 @@ export function actionOf({ action = "" }: Rule): "allow" | "deny" | "pass" | "lo
 }
 
 /** Returns the list in a field of a manifest's object, or an empty list if there is none. */
-export function listOf(value: unknown, name: string): readonly unknown[] {
+export function listInField(value: unknown, name: string): readonly unknown[] {
   const list = isObject(value) ? value[name] : undefined;
   return Array.isArray(list) ? list : [];
 }

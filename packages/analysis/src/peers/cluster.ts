@@ -26,7 +26,7 @@ export interface Input {
 }
 
 /** The facts that the analysis needs about all compared states of a cluster. */
-export class Cluster implements PeerContext {
+export class AnalyzedCluster implements PeerContext {
   readonly states: readonly OpenState[];
   readonly definedProfiles: ReadonlySet<string>;
   readonly changed: PeerContext["changed"];

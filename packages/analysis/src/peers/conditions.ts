@@ -9,7 +9,7 @@ export interface Variable {
 }
 
 /** The values of variables, by ID. A variable without an entry has its default. */
-export type Assignment = ReadonlyMap<string, string | undefined>;
+export type VariableValues = ReadonlyMap<string, string | undefined>;
 
 /** Labels that depend on variables. */
 export interface UnknownLabels {
@@ -49,7 +49,7 @@ export function or(...conditions: readonly Condition[]): Condition {
 }
 
 /** Returns whether a condition is true for an assignment. */
-export function holds(condition: Condition, assignment: Assignment): boolean {
+export function holds(condition: Condition, assignment: VariableValues): boolean {
   return evaluate(condition, ({ id, preferred }) => (assignment.has(id) ? assignment.get(id) : preferred[0])) === true;
 }
 
@@ -65,14 +65,17 @@ export function simplify(condition: Condition): Condition {
  *
  * @param spend Called with the cost of each attempt. It throws to end a search that takes too long.
  */
-export function* solutions(conditions: readonly Condition[], spend: (steps: number) => void): Generator<Assignment> {
+export function* solutions(
+  conditions: readonly Condition[],
+  spend: (steps: number) => void,
+): Generator<VariableValues> {
   // Requirements decide variables, whereas exclusions mostly hold by default. This order finds conflicts early.
   const isExclusion = (condition: Condition): number => Number(typeof condition !== "boolean" && "not" in condition);
   const ordered = conditions.toSorted((a, b) => isExclusion(a) - isExclusion(b));
   const assignment = new Map<string, string | undefined>();
   const decided = (variable: Variable): Reading =>
     assignment.has(variable.id) ? assignment.get(variable.id) : variable;
-  function* search(): Generator<Assignment> {
+  function* search(): Generator<VariableValues> {
     spend(ordered.length);
     const violated = ordered.filter((condition) => !holds(condition, assignment));
     const values = violated.map((condition) => evaluate(condition, decided));

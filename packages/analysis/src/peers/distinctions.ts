@@ -1,6 +1,6 @@
 import { type Exhaustive, getOrInsert } from "@bulrush/base";
 import type { DataplaneRule, DisplayFields, OnEachSide } from "@bulrush/proto";
-import type { Membership } from "../classes/address-memberships.ts";
+import type { AddressMembership } from "../classes/address-memberships.ts";
 
 /** The source or the destination, as rule fields name them. */
 export type Role = "src" | "dst";
@@ -44,7 +44,7 @@ export class Distinctions {
   }
 
   /** Returns the IP sets and lists of these rules that contain an address. The rules treat equal results alike. */
-  of(memberships: readonly Membership[]): string[] {
+  of(memberships: readonly AddressMembership[]): string[] {
     const found = memberships.flatMap(({ reference, id }) =>
       this.sets.has(reference) ? `set ${id}` : (this.#lists.get(reference) ?? []).map((list) => `list ${list}`),
     );

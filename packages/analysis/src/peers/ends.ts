@@ -5,20 +5,20 @@ import { parseProfileName } from "@bulrush/convert";
 import type { Address } from "@bulrush/ip";
 import type { PolicyID, TierInfo } from "@bulrush/proto";
 import { type Flow, type FlowEnd, type ResolvedEnd } from "@bulrush/verdict";
-import { HOST_STAGES, hostChains, type PolicyChain } from "../classes/policy-chain.ts";
+import { HOST_STAGES, hostChains, type EndpointPolicies } from "../classes/policy-chain.ts";
 import type { Traffic } from "../classes/traffic-set.ts";
-import { type Assignment, type Condition, holds, WILDCARD } from "./conditions.ts";
+import { type VariableValues, type Condition, holds, WILDCARD } from "./conditions.ts";
 import { filterTiers, type OpenState } from "./open-state.ts";
 import type { Possible } from "./possible.ts";
 
 /** Tiers, and then profiles, in which the first rule that allows or denies a packet ends the evaluation. */
-export interface Chain extends PolicyChain {
+export interface Chain extends EndpointPolicies {
   /** Set if the tiers also list policies that may not select the endpoint. */
   readonly selects?: (id: PolicyID) => Condition;
 }
 
 /** The way from a Service to one of its backends. */
-export interface Route {
+export interface ServiceRoute {
   /** The backend's port, unless it is the one that the client uses. */
   readonly port: number | undefined;
   /** Set if only the clients on these nodes are served. */
@@ -40,9 +40,9 @@ export interface Version {
   readonly hosts: readonly Chain[];
   readonly isHost?: boolean;
   /** Set if the end is reached through a Service. */
-  readonly route?: Route;
+  readonly route?: ServiceRoute;
   /** Returns the end for `Explainer.explain`. Only a possible end uses the arguments. */
-  resolve(assignment: Assignment, assumed: Pick<ResolvedEnd, "address" | "isMember">): FlowEnd;
+  resolve(assignment: VariableValues, assumed: Pick<ResolvedEnd, "address" | "isMember">): FlowEnd;
 }
 
 /** One end of a flow in every state. */

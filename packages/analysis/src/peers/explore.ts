@@ -2,8 +2,8 @@ import { getOrInsert, must } from "@bulrush/base";
 import { type Address, type Family, parseAddress } from "@bulrush/ip";
 import { allNodeAddresses, type Direction, matchesDomain, NAMESPACE_LABEL } from "@bulrush/model";
 import { isNodeAddress } from "@bulrush/verdict";
-import type { Membership } from "../classes/address-memberships.ts";
-import type { Cluster } from "./cluster.ts";
+import type { AddressMembership } from "../classes/address-memberships.ts";
+import type { AnalyzedCluster } from "./cluster.ts";
 import { WILDCARD } from "./conditions.ts";
 import { Distinctions } from "./distinctions.ts";
 import { type End, unprotected, versionOf } from "./ends.ts";
@@ -24,7 +24,7 @@ export type DifferenceListener = (found: Difference, source: Party, destination:
 interface KnownPeer {
   readonly party: Party;
   readonly addresses: readonly (readonly Address[])[];
-  readonly memberships: readonly (readonly Membership[])[];
+  readonly memberships: readonly (readonly AddressMembership[])[];
   /** Built-in rules treat the address of a node unlike others. */
   readonly isNode: boolean;
 }
@@ -37,7 +37,7 @@ interface KnownPeer {
  * the result differs are evaluated with their real members. Nothing is skipped because of what did or did not change.
  */
 export class Explorer {
-  readonly #cluster: Cluster;
+  readonly #cluster: AnalyzedCluster;
   readonly #search: Search;
   readonly #possible: PossibleParties;
   readonly #family: Family;
@@ -49,7 +49,7 @@ export class Explorer {
   readonly #kinds = new Map<string, readonly Iterable<KnownPeer>[]>();
 
   constructor(
-    parts: { cluster: Cluster; search: Search; known: KnownParties; possible: PossibleParties },
+    parts: { cluster: AnalyzedCluster; search: Search; known: KnownParties; possible: PossibleParties },
     family: Family,
     report: DifferenceListener,
   ) {

@@ -1,17 +1,17 @@
 import { formatCidr } from "@bulrush/ip";
 import { NAMESPACE_LABEL } from "@bulrush/model";
-import type { Cluster } from "./cluster.ts";
+import type { AnalyzedCluster } from "./cluster.ts";
 import { CLUSTER_DNS } from "./cluster-dns.ts";
-import { type Assignment, WILDCARD } from "./conditions.ts";
-import type { Member, Party } from "./parties.ts";
-import { describe } from "./possible.ts";
+import { type VariableValues, WILDCARD } from "./conditions.ts";
+import type { PartyMember, Party } from "./parties.ts";
+import { describePossiblePeer } from "./possible.ts";
 import type { PlacedEnd } from "./search.ts";
 
 /** One end of a flow as a reader sees it. */
 export interface Named {
   readonly name: string;
   readonly party: Party;
-  readonly members: readonly Member[];
+  readonly members: readonly PartyMember[];
   /** Above 0 for a remote possibility, such as a pod at an unusual address, and for pods like a known workload. */
   readonly rank: number;
   /** Set for a peer outside the input that must have certain labels. Nothing shows that one exists. */
@@ -23,7 +23,7 @@ export class Names {
   /** The labels of the known pods and of cluster DNS, by namespace. */
   readonly #labels: ReadonlyMap<string | undefined, readonly ReadonlyMap<string, string>[]>;
 
-  constructor({ pods }: Cluster) {
+  constructor({ pods }: AnalyzedCluster) {
     const labels = pods.flatMap((all) => [...all.values()].map((pod) => pod.labels));
     const dns = new Map<string, string>([CLUSTER_DNS.label, [NAMESPACE_LABEL, CLUSTER_DNS.namespace]]);
     this.#labels = Map.groupBy([...labels, dns], (each) => each.get(NAMESPACE_LABEL));
@@ -34,10 +34,10 @@ export class Names {
    * its known workloads are.
    * @param name The name of a known end, or of a possible one that has a name.
    */
-  of(party: Party, { end, network }: PlacedEnd, assignment: Assignment, isAllowed: boolean, name = ""): Named {
+  of(party: Party, { end, network }: PlacedEnd, assignment: VariableValues, isAllowed: boolean, name = ""): Named {
     const { possible, possibleHost, suffix } = end;
     if (possible === undefined) return { name, party, members: party.members, rank: party.rank };
-    const { text, namespace, labels, assumesLabels } = describe(
+    const { text, namespace, labels, assumesLabels } = describePossiblePeer(
       possible.spec,
       possible.factsIn(assignment),
       name || undefined,
@@ -48,7 +48,7 @@ export class Names {
     const parts = [
       text,
       network && `at an address in ${formatCidr(network.blocks[0].cidr)}`,
-      possibleHost && `behind ${describe(possibleHost.spec, possibleHost.factsIn(assignment)).text}`,
+      possibleHost && `behind ${describePossiblePeer(possibleHost.spec, possibleHost.factsIn(assignment)).text}`,
       suffix,
     ];
     const id = parts.filter(Boolean).join(" ");

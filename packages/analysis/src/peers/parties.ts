@@ -3,24 +3,24 @@ import { must } from "@bulrush/base";
 import { type Address, type Family, formatAddress, formatCidr, isHostCidr, parseAddress } from "@bulrush/ip";
 import { allNodeAddresses, nodeAddresses } from "@bulrush/model";
 import { endAddresses, type FlowEnd, hostEndpointsOf } from "@bulrush/verdict";
-import { classifyEndpoints, type Endpoint, type EndpointVersions } from "../classes/endpoint-classes.ts";
+import { classifyEndpoints, type AnalyzedEndpoint, type EndpointVersions } from "../classes/endpoint-classes.ts";
 import type { ExternalClass } from "../classes/external-addresses.ts";
 import { hostChains } from "../classes/policy-chain.ts";
 import type { Peer } from "../connectivity/connectivity.ts";
 import { networkPeers } from "../connectivity/peers.ts";
-import type { Cluster } from "./cluster.ts";
+import type { AnalyzedCluster } from "./cluster.ts";
 import { type End, unprotected, type Version, versionOf } from "./ends.ts";
 import { ANY_NODE, isPossibleHost, possibleHostName, type OpenState } from "./open-state.ts";
 
 /** A workload, a host endpoint, an address range, which has `cidr`, or a description of peers outside the input. */
-export type Member = Pick<Peer, "id" | "cidr" | "except"> & { readonly isPossible?: true };
+export type PartyMember = Pick<Peer, "id" | "cidr" | "except"> & { readonly isPossible?: true };
 
 export interface Party {
   /** The members to evaluate: two of them, and one more for each other node. The first names the party. */
   readonly ends: readonly [End, ...End[]];
   readonly count: number;
   /** The workloads that own the pods of the party, or its address ranges. */
-  readonly members: readonly Member[];
+  readonly members: readonly PartyMember[];
   readonly families: readonly Family[];
   /** How unlikely the party is to interest a reader. See `Named.rank`. */
   readonly rank: number;
@@ -40,7 +40,7 @@ export interface KnownParties {
   readonly missing: readonly (readonly string[])[];
 }
 
-export function knownParties(cluster: Cluster): KnownParties {
+export function knownParties(cluster: AnalyzedCluster): KnownParties {
   const { states, memberships } = cluster;
   const explainers = states.map(({ explainer }) => explainer);
   const nodeKeyOf = nodeKeys(states);
@@ -118,7 +118,7 @@ export function partyOf(ends: readonly End[], rank: number): Party {
  *
  * @param network What the names resolve to. By default, an address that no rule lists.
  */
-export function domainParty({ states }: Cluster, domain: string, network?: ExternalClass): Party {
+export function domainParty({ states }: AnalyzedCluster, domain: string, network?: ExternalClass): Party {
   const end = { domain, ...(network && { address: formatAddress(network.address) }) };
   const name = network ? `${domain} at an address in ${formatCidr(network.blocks[0].cidr)}` : domain;
   const versions = states.map(() => ({ addresses: network ? [network.address] : [], hosts: [], resolve: () => end }));
@@ -130,7 +130,7 @@ export function domainParty({ states }: Cluster, domain: string, network?: Exter
  * same node, one in the same subnet and one elsewhere, as far as the members allow. A possible pod also runs on a node with
  * each combination of settings.
  */
-export function pairsOf(cluster: Cluster, a: Party, b: Party): (readonly [End, End])[] {
+export function pairsOf(cluster: AnalyzedCluster, a: Party, b: Party): (readonly [End, End])[] {
   const isPlaced = ({ ends: [end] }: Party): boolean => end.versions.some((it) => it?.isHost || it?.hosts.length);
   const nodeOf = (end: End): string => versionOf(end).node ?? ANY_NODE;
   const pairs = (xs: readonly End[], ys: readonly End[]) =>
@@ -169,7 +169,7 @@ export function pairsOf(cluster: Cluster, a: Party, b: Party): (readonly [End, E
 }
 
 /** Returns text that is equal for nodes that share their subnets in every state. */
-function subnetOf({ states }: Cluster, node = ANY_NODE): string {
+function subnetOf({ states }: AnalyzedCluster, node = ANY_NODE): string {
   return states.map((open) => open.subnetOf(node)).join();
 }
 
@@ -197,7 +197,7 @@ function nodeKeys(states: readonly OpenState[]): (index: number, node: string, w
   };
 }
 
-function latest(states: readonly OpenState[], versions: EndpointVersions): readonly [OpenState, Endpoint] {
+function latest(states: readonly OpenState[], versions: EndpointVersions): readonly [OpenState, AnalyzedEndpoint] {
   const index = versions.findLastIndex(Boolean);
   return [must(states[index], "state"), must(versions[index], "endpoint")];
 }

@@ -5,7 +5,7 @@
 import { getOrInsert } from "@bulrush/base";
 import { DEFAULT_ALLOW_PROFILE } from "@bulrush/convert";
 import { NAMESPACE_LABEL, sameValue } from "@bulrush/model";
-import type { Cluster } from "./cluster.ts";
+import type { AnalyzedCluster } from "./cluster.ts";
 import { CLUSTER_DNS, isClusterDns } from "./cluster-dns.ts";
 import { WILDCARD } from "./conditions.ts";
 import { type End, possibleEnd, possibleHostEnd, unprotected, versionOf } from "./ends.ts";
@@ -31,10 +31,10 @@ export class PossibleParties {
   readonly nodes: readonly Party[];
   /** Undefined if the input has a cluster DNS pod. */
   readonly dns: Party | undefined;
-  readonly #cluster: Cluster;
+  readonly #cluster: AnalyzedCluster;
   readonly #peers = new Map<string, Party>();
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: AnalyzedCluster) {
     const { states, pods } = cluster;
     this.#cluster = cluster;
     this.anyPod = possibleEnd(states, cluster.possible({ kind: "pod" }));

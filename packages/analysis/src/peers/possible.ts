@@ -17,7 +17,7 @@ import { compareLabel, hasLabel, Op, parseSelector, Selector, type SelectorNode 
 import { NAMESPACE_NAME_LABEL, type Packet, protocolNumber } from "@bulrush/verdict";
 import {
   and,
-  type Assignment,
+  type VariableValues,
   type Condition,
   or,
   type Reading,
@@ -133,7 +133,7 @@ export class Possible {
   }
 
   /** Returns the facts about this peer that an assignment decides, by label name. */
-  factsIn(assignment: Assignment): ReadonlyMap<string, string> {
+  factsIn(assignment: VariableValues): ReadonlyMap<string, string> {
     const facts = new Map<string, string>();
     if (this.spec.namespace !== undefined) facts.set(NAMESPACE_LABEL, this.spec.namespace);
     for (const [id, value] of assignment)
@@ -188,7 +188,7 @@ export interface Description {
 }
 
 /** Describes a possible peer in plain words. `name` replaces "any pod" and the like. */
-export function describe(
+export function describePossiblePeer(
   { kind, profile }: PossibleSpec,
   facts: ReadonlyMap<string, string>,
   name?: string,

@@ -8,7 +8,7 @@ import {
   type FlowVerdict,
   inNets,
   isNodeAddress,
-  parseProtocol,
+  parseFlowProtocol,
   poolOf,
   resolveFlow,
 } from "@bulrush/verdict";
@@ -17,15 +17,15 @@ import { chainRules } from "../classes/policy-chain.ts";
 import { TrafficClassifier } from "../classes/traffic-classes.ts";
 import { samplePacket, type Traffic } from "../classes/traffic-set.ts";
 import { type Branches, branchesOf, Cases } from "./cases.ts";
-import type { Cluster } from "./cluster.ts";
-import { type Assignment, type Condition, holds, solutions } from "./conditions.ts";
+import type { AnalyzedCluster } from "./cluster.ts";
+import { type VariableValues, type Condition, holds, solutions } from "./conditions.ts";
 import { Distinctions, type Role } from "./distinctions.ts";
 import type { Chain, End, Version } from "./ends.ts";
 
 /** The number of steps in the search for labels that count as one flow. */
 const STEPS_PER_FLOW = 100;
 const MIN_ATTEMPTS = 10_000;
-const NOTHING_ASSIGNED: Assignment = new Map();
+const NOTHING_ASSIGNED: VariableValues = new Map();
 
 /** Thrown when a search reaches its limit. */
 export class LimitReached extends Error {}
@@ -47,7 +47,7 @@ export interface Difference {
   /** The verdict in each state. It is undefined if an end does not exist there. */
   readonly verdicts: readonly (FlowVerdict | undefined)[];
   /** Yields labels of the possible ends for which the same rules decide. Valid only during the visit. */
-  readonly assignments: () => IteratorObject<Assignment>;
+  readonly assignments: () => IteratorObject<VariableValues>;
 }
 
 /**
@@ -61,12 +61,12 @@ export class Search {
   /** The most traffic classes of one pair of ends. */
   trafficClasses = 0;
   readonly classifier: TrafficClassifier;
-  readonly #cluster: Cluster;
+  readonly #cluster: AnalyzedCluster;
   readonly #maxFlows: number;
   readonly #rules = { ingress: new WeakMap<End, DataplaneRule[]>(), egress: new WeakMap<End, DataplaneRule[]>() };
   #steps = 0;
 
-  constructor(cluster: Cluster, maxFlows: number) {
+  constructor(cluster: AnalyzedCluster, maxFlows: number) {
     this.#cluster = cluster;
     this.#maxFlows = maxFlows;
     this.classifier = new TrafficClassifier(cluster.states.map(({ state }) => state));
@@ -162,7 +162,7 @@ export class Search {
   ): boolean {
     const flows = this.#cluster.states.map((_, index) => this.#flowIn(index, candidate));
     const cases = new Cases((conditions) => this.#solutions(conditions).next().done !== true);
-    const assignments = (): IteratorObject<Assignment> => this.#solutions(cases.conditions);
+    const assignments = (): IteratorObject<VariableValues> => this.#solutions(cases.conditions);
     let isStopped = false;
     const differs = (): boolean => {
       if (this.flows >= this.#maxFlows) throw new LimitReached();
@@ -195,9 +195,9 @@ export class Search {
     const membership = (setId: string, address: Address | undefined): Condition => {
       const [{ end }, port] = address === toAddress ? [destination, header.port] : [source, header.sourcePort];
       if (end.possible === undefined || (address !== toAddress && address !== fromAddress)) return false;
-      return end.possible.isIn(index, open.describeIpSet(setId), parseProtocol(header.protocol, family), port);
+      return end.possible.isIn(index, open.describeIpSet(setId), parseFlowProtocol(header.protocol, family), port);
     };
-    const flowFor = (assignment: Assignment): Flow => {
+    const flowFor = (assignment: VariableValues): Flow => {
       const resolve = ({ end }: PlacedEnd, version: Version, address: Address | undefined) =>
         version.resolve(assignment, {
           address,
@@ -206,7 +206,7 @@ export class Search {
       const ends = { source: resolve(source, from, fromAddress), destination: resolve(destination, to, toAddress) };
       return to.route?.apply({ ...ends, ...header }, from) ?? { ...ends, ...header };
     };
-    const explain = (assignment: Assignment): FlowVerdict => open.explainer.explain(flowFor(assignment));
+    const explain = (assignment: VariableValues): FlowVerdict => open.explainer.explain(flowFor(assignment));
     const branches = (side: Direction): Branches[] => {
       const chains = chainsOf(side === "egress" ? from : to, side);
       if (chains.length === 0) return [];
@@ -218,7 +218,7 @@ export class Search {
     return { explain, branches };
   }
 
-  #solutions(conditions: readonly Condition[]): Generator<Assignment> {
+  #solutions(conditions: readonly Condition[]): Generator<VariableValues> {
     // The search is exponential for some selectors, and one of them could use up the whole limit for hours.
     let attempts = Math.max(this.#maxFlows / STEPS_PER_FLOW, MIN_ATTEMPTS);
     return solutions(conditions, (steps) => {
@@ -252,7 +252,7 @@ function addressOf({ address }: PlacedEnd, version: Version | undefined, family:
 
 /** A flow in one state, whose ends may have unknown labels. */
 interface CandidateFlow {
-  readonly explain: (assignment: Assignment) => FlowVerdict;
+  readonly explain: (assignment: VariableValues) => FlowVerdict;
   /** Returns the branches of each chain on one side of the flow. */
   readonly branches: (side: Direction) => Branches[];
 }

@@ -14,9 +14,9 @@ import {
   translations,
 } from "@bulrush/verdict";
 import type { Traffic } from "../classes/traffic-set.ts";
-import type { Cluster } from "./cluster.ts";
+import type { AnalyzedCluster } from "./cluster.ts";
 import { Distinctions } from "./distinctions.ts";
-import { type End, possibleEnd, type Route, type Version, versionOf } from "./ends.ts";
+import { type End, possibleEnd, type ServiceRoute, type Version, versionOf } from "./ends.ts";
 import { ANY_NODE } from "./open-state.ts";
 import { type Party, partyOf } from "./parties.ts";
 import type { PodFacts } from "./possible.ts";
@@ -55,7 +55,7 @@ interface Backend extends Pick<Flow, "port" | "aliases"> {
 interface Path extends Backend {
   /** Equal for paths that policy treats alike. */
   readonly key: string;
-  readonly route: Route;
+  readonly route: ServiceRoute;
   /** Whether a node other than the backend's receives the flow and masquerades the client. */
   readonly isRelayed: boolean;
 }
@@ -76,7 +76,11 @@ interface ChangedService {
  *
  * @param hosts The known hosts, whose nodes a load balancer can choose.
  */
-export function* changedServices(cluster: Cluster, hosts: readonly Party[], family: Family): Generator<ChangedService> {
+export function* changedServices(
+  cluster: AnalyzedCluster,
+  hosts: readonly Party[],
+  family: Family,
+): Generator<ChangedService> {
   const resolvers = cluster.states.map(({ state, updates }) => new Services(state, knownEnds(state, updates), updates));
   const nodes = hosts.flatMap(({ ends }) => ends.slice(0, 2).flatMap((end) => versionOf(end).node ?? []));
   for (const frontend of changedFrontends(cluster)) {
@@ -103,7 +107,7 @@ export function* changedServices(cluster: Cluster, hosts: readonly Party[], fami
  * With internalTrafficPolicy Local, only the nodes of backends are served. Only the state that serves fewer nodes is
  * restricted, so that a client whose node is unknown counts as being on a node where the states differ.
  */
-function servedNodes({ use, services }: Frontend, backendsByState: readonly Backend[][]): Route["nodes"][] {
+function servedNodes({ use, services }: Frontend, backendsByState: readonly Backend[][]): ServiceRoute["nodes"][] {
   const served = backendsByState.map((backends, index) => {
     const isLocal = use === "clusterIps" && services[index]?.spec?.internalTrafficPolicy === "Local";
     return isLocal ? backends.map(({ node = "" }) => node) : undefined;
@@ -139,7 +143,7 @@ function isOnlyPodChange({ services }: Frontend, pair: PathPair): boolean {
 }
 
 /** Returns a destination that takes one path of the pair in each state. */
-function serviceEnd(cluster: Cluster, { name, ip, ports }: Frontend, pair: PathPair, isPartial: boolean): End {
+function serviceEnd(cluster: AnalyzedCluster, { name, ip, ports }: Frontend, pair: PathPair, isPartial: boolean): End {
   const facts = pair.map((path) => path?.facts);
   const possible = cluster.possible({ kind: "pod", namespace: namespaceOf(name), facts, isPartial });
   const versions = pair.map((path, index): Version | undefined => {
@@ -165,7 +169,7 @@ function namespaceOf(serviceName: string): string {
   return serviceName.replace(/\/.*/, "");
 }
 
-function* changedFrontends({ states }: Cluster): Generator<Frontend> {
+function* changedFrontends({ states }: AnalyzedCluster): Generator<Frontend> {
   const stored = states.map(({ updates }) => new StoredServices(updates));
   const names = new Set(stored.flatMap(({ services }) => [...services.keys()]));
   for (const name of names) {
@@ -211,7 +215,7 @@ function* frontendsOfPort(name: string, versions: Frontend["services"], ports: F
 
 /** Returns the backends that `explain` finds in one state. */
 function backendsOf(
-  { states, pods }: Cluster,
+  { states, pods }: AnalyzedCluster,
   resolver: Services,
   { name, services, ports }: Frontend,
   index: number,
@@ -254,11 +258,11 @@ function selectedPods({ name, services, ports }: Frontend): Backend[][] {
 
 /** Returns the distinct ways from a frontend to its backends in one state. */
 function pathsOf(
-  cluster: Cluster,
+  cluster: AnalyzedCluster,
   { use, ip, services, ports }: Frontend,
   index: number,
   backends: readonly Backend[],
-  { hosts, local, family }: { hosts: readonly string[]; local: Route["nodes"]; family: Family },
+  { hosts, local, family }: { hosts: readonly string[]; local: ServiceRoute["nodes"]; family: Family },
 ): Path[] {
   const service = services[index];
   const state = cluster.states[index]?.state;
@@ -295,10 +299,14 @@ interface Entry {
   /** A JSON value that tells the entries to one backend apart. */
   readonly id: unknown;
   readonly isRelayed: boolean;
-  readonly apply: Route["apply"];
+  readonly apply: ServiceRoute["apply"];
 }
 
-function clusterIpEntry({ aliases, isTranslated }: Backend, original: ServiceAddress, served: Route["nodes"]): Entry {
+function clusterIpEntry(
+  { aliases, isTranslated }: Backend,
+  original: ServiceAddress,
+  served: ServiceRoute["nodes"],
+): Entry {
   return {
     id: served,
     isRelayed: false,
@@ -312,7 +320,7 @@ function clusterIpEntry({ aliases, isTranslated }: Backend, original: ServiceAdd
 
 /** Returns the entries for external clients: at the backend's node, and at each of `relays` that may forward to it. */
 function externalEntries(
-  cluster: Cluster,
+  cluster: AnalyzedCluster,
   service: ServiceResource,
   backendNode: string | undefined,
   { original, relays, family }: { original: ServiceAddress; relays: readonly string[]; family: Family },
@@ -333,7 +341,7 @@ function externalEntries(
   });
 }
 
-function unknownNodeEntry(cluster: Cluster, family: Family): Entry {
+function unknownNodeEntry(cluster: AnalyzedCluster, family: Family): Entry {
   const [unlisted] = cluster.networksFor(new Distinctions(cluster.rules, "src"), family);
   return {
     id: UNKNOWN_NODE,

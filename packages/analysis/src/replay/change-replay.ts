@@ -11,7 +11,7 @@ import {
 import type { Input } from "../peers/cluster.ts";
 import { inEveryCase } from "./cases.ts";
 import { withKnownDomains } from "./known-domains.ts";
-import { causeOf, isDenial, isUnidentified, Replayer, UNIDENTIFIED } from "./replayer.ts";
+import { causeOf, isDenyingStage, isUnidentified, Replayer, UNIDENTIFIED } from "./replayer.ts";
 
 /** The recorded traffic from one peer to a port of another, which a change denies or may deny. */
 export interface BrokenConnection {
@@ -157,7 +157,7 @@ type OtherEnd = "recorded" | "masqueraded" | "missing";
  */
 function compare({ before, after, scopes }: Change, flow: RecordedFlow, findOtherEnd: () => OtherEnd): Finding {
   const { results, isComplete, uncertainty } = inEveryCase((cases): Finding => {
-    const denials = after.stages(flow, cases).filter(isDenial);
+    const denials = after.stages(flow, cases).filter(isDenyingStage);
     if (denials.length === 0) return { outcome: "kept", cause: "" };
     const otherEnd = findOtherEnd();
     const speaksForOtherEnd = otherEnd === "missing" && isOfNodeOrPod(flow);
@@ -165,7 +165,7 @@ function compare({ before, after, scopes }: Change, flow: RecordedFlow, findOthe
     if (denial === undefined) return { outcome: "kept", cause: "" };
     // A node's address may stand for traffic that the node only forwards, to which other policies apply.
     const isPathKnown = otherEnd !== "masqueraded" && flow.source.kind !== "node" && flow.destination.kind !== "node";
-    const earlier = before.stages(flow, cases).filter(isDenial);
+    const earlier = before.stages(flow, cases).filter(isDenyingStage);
     const wasDenied = earlier.some(({ isOwn }) => isOwn || isPathKnown || !denial.isOwn);
     return { outcome: wasDenied ? "already-denied" : "broken", cause: causeOf(denial) };
   });

@@ -102,7 +102,7 @@ export class Replayer {
       const isCertain = isComplete && new Set(group.map(({ index }) => index)).size === results.length;
       return group.slice(0, 1).map(({ direction, policy, rule }) => ({ direction, policy, rule, isCertain }));
     });
-    const denials = results.flatMap((stages) => stages.find(isDenial) ?? []);
+    const denials = results.flatMap((stages) => stages.find(isDenyingStage) ?? []);
     if (!isComplete || (denials[0] && denials.length < results.length))
       return { verdict: "unknown", by: uncertainty, matches };
     return denials[0] ? { verdict: "deny", by: causeOf(denials[0]), matches } : { verdict: "allow", by: "", matches };
@@ -250,7 +250,7 @@ export function isUnidentified({ kind }: FlowPeer): boolean {
   return kind === "hidden" || kind === "unknown";
 }
 
-export function isDenial({ result }: Stage): boolean {
+export function isDenyingStage({ result }: Stage): boolean {
   return result.verdict === "deny";
 }
 

@@ -52,7 +52,7 @@ const EXCEPT_FIELDS = ["except", "notNets", "!src_net", "!dst_net", "!src_nets",
  * match. An address is derived from the pod's name, and is never one that the resources mention or that an
  * IPAM block gives to a node.
  */
-export function planAddresses(resources: readonly Pick<Resource, "kind" | "spec" | "status">[]): AddressPlan {
+export function planPodAddresses(resources: readonly Pick<Resource, "kind" | "spec" | "status">[]): AddressPlan {
   const blocks: Block[] = [];
   const taken = new Set<number>();
   const allocated: Cidr[] = [];

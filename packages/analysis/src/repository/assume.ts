@@ -1,6 +1,13 @@
 /** Adds what a cluster would add to the manifests of a repository: running pods, Namespaces and ServiceAccounts. */
 import { pluralize } from "@bulrush/base";
-import { hasPodAddress, identityOf, isFinishedPod, type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
+import {
+  hasPodAddress,
+  resourceIdentity,
+  isFinishedPod,
+  type Problem,
+  problemOf,
+  resourceIdOf,
+} from "@bulrush/convert";
 import {
   applyDefaults,
   errorAt,
@@ -11,11 +18,11 @@ import {
   SERVICE_ACCOUNT_PROFILE_PREFIX,
   validateResource,
 } from "@bulrush/model";
-import { type AddressPlan, planAddresses } from "./addresses.ts";
+import { type AddressPlan, planPodAddresses } from "./addresses.ts";
 import { withAssumedBackends } from "./backends.ts";
 import { readRepository } from "./read.ts";
 import { formatNames, type Repository, type RepositoryOptions, type RepositoryResource } from "./repository.ts";
-import { isPodOf, WORKLOAD_KINDS } from "./workloads.ts";
+import { isPodOfWorkload, WORKLOAD_KINDS } from "./workloads.ts";
 
 /** The node of unscheduled pods, unless {@link AssumeOptions.nodes} is set. */
 const ASSUMED_NODE = "assumed-node";
@@ -46,7 +53,7 @@ export function assumeCluster(repository: Repository, options: AssumeOptions = {
   let { addresses } = options;
   const named = nameStandIns(withoutRunningWorkloads(repository.resources));
   const problems: Problem[] = [];
-  const defined = new Set(named.map(({ resource }) => identityOf(resource)));
+  const defined = new Set(named.map(({ resource }) => resourceIdentity(resource)));
   const profiles = new Set(
     named.flatMap(({ resource }) => (resource.kind === "Profile" ? resource.metadata.name : [])),
   );
@@ -55,8 +62,8 @@ export function assumeCluster(repository: Repository, options: AssumeOptions = {
   const resources = named.map((entry): RepositoryResource => {
     const assume = (kind: string, metadata: Resource["metadata"], profile = ""): void => {
       const resource = applyDefaults({ apiVersion: "v1", kind, metadata });
-      if (defined.has(identityOf(resource)) || profiles.has(profile)) return;
-      defined.add(identityOf(resource));
+      if (defined.has(resourceIdentity(resource)) || profiles.has(profile)) return;
+      defined.add(resourceIdentity(resource));
       if (validateResource(resource).length === 0) assumed.push({ resource, source: entry.source, isAssumed: true });
     };
     const { namespace, name } = entry.resource.metadata;
@@ -73,7 +80,7 @@ export function assumeCluster(repository: Repository, options: AssumeOptions = {
       pod = { ...pod, spec: { ...pod.spec, nodeName } };
     }
     if (hasPodAddress(pod)) return { ...entry, resource: pod };
-    addresses ??= planAddresses(named.map(({ resource }) => resource));
+    addresses ??= planPodAddresses(named.map(({ resource }) => resource));
     const ip = addresses.addressOf(`${namespace}/${name}`);
     if (ip === undefined) {
       const issue = errorAt([], `No address is left in ${addresses.description}`);
@@ -122,7 +129,7 @@ function withoutRunningWorkloads(resources: readonly RepositoryResource[]): read
   return resources.filter(({ resource: { metadata }, workload }) => {
     if (workload === undefined) return true;
     if (workloads.has(`${metadata.namespace}/${workload.owner}`)) return false;
-    return !pods.get(metadata.namespace)?.some(({ resource }) => isPodOf(workload, resource.metadata));
+    return !pods.get(metadata.namespace)?.some(({ resource }) => isPodOfWorkload(workload, resource.metadata));
   });
 }
 
@@ -130,16 +137,16 @@ function withoutRunningWorkloads(resources: readonly RepositoryResource[]): read
 function nameStandIns(resources: readonly RepositoryResource[]): readonly RepositoryResource[] {
   const kinds = [...WORKLOAD_KINDS.keys()];
   const rank = ({ workload }: RepositoryResource): number => kinds.indexOf(workload?.kind ?? "");
-  const byName = Map.groupBy(resources.filter(isPod), ({ resource }) => identityOf(resource));
+  const byName = Map.groupBy(resources.filter(isPod), ({ resource }) => resourceIdentity(resource));
   const used = new Set(byName.keys());
   const renamed = new Map<RepositoryResource, RepositoryResource>();
   for (const entry of [...byName.values()].flatMap((pods) => pods.sort((a, b) => rank(a) - rank(b)).slice(1))) {
     let { resource } = entry;
-    while (used.has(identityOf(resource))) {
+    while (used.has(resourceIdentity(resource))) {
       const name = `${resource.metadata.name}-${entry.workload?.kind.toLowerCase()}`;
       resource = { ...resource, metadata: { ...resource.metadata, name } };
     }
-    used.add(identityOf(resource));
+    used.add(resourceIdentity(resource));
     renamed.set(entry, { ...entry, resource });
   }
   return resources.map((entry) => renamed.get(entry) ?? entry);

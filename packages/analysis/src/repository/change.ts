@@ -25,14 +25,14 @@ import {
   resourcesOf,
   unitOf,
 } from "./pairs.ts";
-import { haveSameInputs, type Listing, listParts, type Part } from "./parts.ts";
+import { haveSameInputs, type PartListing, listParts, type Part } from "./parts.ts";
 import { RENDERING, repositoryOf } from "./read.ts";
 import { NOT_INSTALLED } from "./render.ts";
 import { formatNames, type Repository, type RepositoryOptions } from "./repository.ts";
 import { inferRoots, listRoots } from "./roots.ts";
-import { nameOf, reasonOf } from "./skipped.ts";
+import { formatObject, reasonOf } from "./skipped.ts";
 import { type Differs, isDisabled, touchedRepositories } from "./touched.ts";
-import { isWithin, Tree } from "./tree.ts";
+import { isInDirectory, Tree } from "./tree.ts";
 import { differsOnlyInUnreadLabels } from "./unread-labels.ts";
 
 export interface ChangeOptions extends RepositoryOptions {
@@ -131,7 +131,7 @@ export async function readChange(paths: Both<readonly string[]>, options: Change
       ...(needsAll ? failureNotes(rendered) : []),
       ...(changed.length > 0 ? disabledNotes(rendered) : []),
     ],
-    foreignPolicies: foreign.filter((it) => reasonOf(it) === "policy").map(({ value }) => nameOf(value)),
+    foreignPolicies: foreign.filter((it) => reasonOf(it) === "policy").map(({ value }) => formatObject(value)),
     inferredRoots: listings.map(([, after]) => inferRoots(after?.parts ?? [], mayHaveObjects)),
     deployments: Iterator.from(deployments).map(({ units: chosen, ...deployment }) => ({
       ...deployment,
@@ -149,7 +149,7 @@ function repositoriesOf(units: readonly Unit[]): Both<Repository> {
 }
 
 /** Returns the declared roots and values files that neither copy has. */
-function missingInBothCopies([before, after]: Both<Listing | undefined>): readonly string[] {
+function missingInBothCopies([before, after]: Both<PartListing | undefined>): readonly string[] {
   return before?.missing?.filter((name) => after?.missing?.includes(name)) ?? [];
 }
 
@@ -158,10 +158,10 @@ async function listInputs(
   paths: Both<readonly string[]>,
   options: ChangeOptions,
   incomplete: string[],
-): Promise<readonly Both<Listing | undefined>[]> {
+): Promise<readonly Both<PartListing | undefined>[]> {
   const cache = new Map<string, unknown>();
   const count = Math.max(paths[0].length, paths[1].length);
-  const listings: Both<Listing | undefined>[] = [];
+  const listings: Both<PartListing | undefined>[] = [];
   for (let input = 0; input < count; input++) {
     const copies = both((side) => paths[side][input]);
     const trees = (): Both<Tree> => both((side) => Tree.of(copies[side] ?? "", input, options, cache));
@@ -172,7 +172,7 @@ async function listInputs(
 
     const declaration = options.declarations[input];
     const mayStop = areDirectories && count === 1 && !options.needsState;
-    let sides: readonly (Listing | undefined)[];
+    let sides: readonly (PartListing | undefined)[];
     if (options.render) sides = listRuns(trees(), options.render);
     else if (declaration) sides = trees().map((tree) => listRoots(tree, declaration));
     else if (mayStop && haveSameInputs(...trees())) return [];
@@ -190,7 +190,7 @@ function findLinkBetween(before: Tree, after: Tree): string | undefined {
   const { files, links } = before.walk(before.root);
   const link = [...files, ...links].find((path) => {
     const target = before.realPath(path) ?? path;
-    return !isWithin(before.top ?? before.root, target) && isWithin(after.top ?? after.root, target);
+    return !isInDirectory(before.top ?? before.root, target) && isInDirectory(after.top ?? after.root, target);
   });
   return link && before.id(link);
 }

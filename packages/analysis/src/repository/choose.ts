@@ -4,7 +4,7 @@ import { must, pluralize } from "@bulrush/base";
 import { type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
 import { replacedProblem } from "@bulrush/datastore/manifests";
 import { sameValue, validateResource } from "@bulrush/model";
-import { formatNames, keyOf, type Repository, type RepositoryResource, writtenName } from "./repository.ts";
+import { formatNames, definitionKey, type Repository, type RepositoryResource, writtenName } from "./repository.ts";
 import { asWorkloadProblem } from "./workloads.ts";
 
 /**
@@ -15,7 +15,7 @@ export function chooseDefinitions(
   inputs: readonly (readonly RepositoryResource[])[],
 ): Pick<Repository, "resources" | "alternatives" | "problems" | "notes"> {
   const definitions = inputs.flatMap((entries, input) => entries.map((entry) => ({ entry, input })));
-  const groups = Map.groupBy(definitions, ({ entry }) => keyOf(entry));
+  const groups = Map.groupBy(definitions, ({ entry }) => definitionKey(entry));
   const resources: RepositoryResource[] = [];
   const alternatives: RepositoryResource[] = [];
   const problems: Problem[] = [];

@@ -1,11 +1,11 @@
 /** Renders both copies of a repository with a command of the CI job. */
 import { globSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { type Listing, NO_INPUTS, omittedEntries, type Part } from "./parts.ts";
-import { type Rendered, renderOutput, unrendered } from "./render.ts";
-import { type Files, type Outcome, run, withFiles } from "./run.ts";
+import { type PartListing, NO_INPUTS, omittedEntries, type Part } from "./parts.ts";
+import { type RenderedPart, renderOutput, unrendered } from "./render.ts";
+import { type Files, type ProgramOutcome, run, withFiles } from "./run.ts";
 import { holdsPolicy } from "./skipped.ts";
-import { isDirectory, isWithin, realPath, type Tree } from "./tree.ts";
+import { isDirectory, isInDirectory, realPath, type Tree } from "./tree.ts";
 
 export interface RenderCommand {
   /** A shell command that prints manifests. It runs in the root of each copy. */
@@ -18,7 +18,7 @@ export interface RenderCommand {
 const CHANGED_LIST = "changed";
 
 /** Returns the runs of a command in each tree. Which files a run reads is unknown, so all of them always run. */
-export function listRuns(trees: readonly Tree[], command: RenderCommand): readonly Listing[] {
+export function listRuns(trees: readonly Tree[], command: RenderCommand): readonly PartListing[] {
   const changed = changedPaths(trees);
   const changedText = changed.map((path) => `${path}\n`).join("");
   const temporaryFiles = new Map([[CHANGED_LIST, { text: changedText }]]);
@@ -58,14 +58,14 @@ function runsIn(tree: Tree, command: RenderCommand, changed: readonly string[], 
     const real = realPath(join(tree.root, path)) ?? tree.root;
     return isDirectory(real) ? real : dirname(real);
   });
-  const belongsToAnyRun = (file: string): boolean => directories.some((directory) => isWithin(directory, file));
+  const belongsToAnyRun = (file: string): boolean => directories.some((directory) => isInDirectory(directory, file));
   const changedFiles = changed.map((path) => join(tree.root, path));
   return paths.map((path, index): Part => {
     const entry = join(tree.root, path);
     const directory = directories[index] ?? "";
     // If a run fails, the changed files decide whether that matters, except those that belong to other runs.
-    const files = changedFiles.filter((file) => isWithin(directory, file) || !belongsToAnyRun(file));
-    const render = async (): Promise<Rendered> => {
+    const files = changedFiles.filter((file) => isInDirectory(directory, file) || !belongsToAnyRun(file));
+    const render = async (): Promise<RenderedPart> => {
       const result = await runCommand(tree, command, path, temporaryFiles);
       if (result === undefined || "error" in result)
         return unrendered(tree, entry, files, "failed", `The render command failed: ${result?.error ?? "no shell"}`);
@@ -82,7 +82,7 @@ function runCommand(
   { command, each }: RenderCommand,
   path: string,
   temporaryFiles: Files,
-): Promise<Outcome | undefined> {
+): Promise<ProgramOutcome | undefined> {
   const argv = ["/bin/sh", "-c", command, "sh"];
   // A path that starts with "-" would be read as a flag.
   if (each !== undefined) argv.push(path.replace(/^-/, "./-"));

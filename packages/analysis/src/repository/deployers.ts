@@ -12,14 +12,14 @@ import { isObject, type JsonObject } from "@bulrush/model";
 import { ancestorsOf } from "./ignore.ts";
 import { objectAt, stringAt } from "./object-at.ts";
 import type { ParseOptions } from "./parse.ts";
-import { isDirectory, isWithin, realPath, type Tree } from "./tree.ts";
+import { isDirectory, isInDirectory, realPath, type Tree } from "./tree.ts";
 
 /** The namespace and the variables with which a directory is deployed. */
-export type Placement = Pick<ParseOptions, "namespace" | "isForced" | "variables">;
+export type DeployerPlacement = Pick<ParseOptions, "namespace" | "isForced" | "variables">;
 
 interface PlacedDirectory {
   readonly directory: string;
-  readonly placement: Placement;
+  readonly placement: DeployerPlacement;
 }
 
 const DEPLOYER_TEXT = /apiVersion"?: *["']?(?:(?:kustomize|helm)\.toolkit\.fluxcd\.io|argoproj\.io)\//;
@@ -144,7 +144,7 @@ export function findRoot({ root, top }: Tree, deployers: readonly JsonObject[]):
   const counts = parents.map((parent) => {
     const found = paths.flatMap((path) => expand(parent, path));
     // Outside Git, only a path that leads back into the directory shows that a parent belongs to the repository.
-    const isInRepository = top !== undefined || found.some((directory) => isWithin(root, directory));
+    const isInRepository = top !== undefined || found.some((directory) => isInDirectory(root, directory));
     return isInRepository ? found.length : 0;
   });
   const highestCount = maxOf(counts);

@@ -4,7 +4,7 @@
  */
 import { getOrInsert } from "@bulrush/base";
 import { policyKeyOf, sameValue } from "@bulrush/model";
-import { keyOf, type RepositoryResource } from "./repository.ts";
+import { definitionKey, type RepositoryResource } from "./repository.ts";
 import { digestOf } from "./tree.ts";
 
 /** Resources that are always deployed together: a build, or the plain files of one directory. */
@@ -71,7 +71,7 @@ function conflictingGroups(units: readonly Unit[]): Iterable<ReadonlySet<Unit>> 
   const unitsByKey = new Map<string, Set<Unit>>();
   for (const unit of units) {
     const keys = [unit.before, unit.after].flatMap((entries, side) =>
-      entries.filter((entry) => isPod(entry) || isPolicy(entry)).map((entry) => `${side} ${keyOf(entry)}`),
+      entries.filter((entry) => isPod(entry) || isPolicy(entry)).map((entry) => `${side} ${definitionKey(entry)}`),
     );
     if (unit.environment !== undefined) keys.push(unit.path.join("/"));
     for (const key of keys) getOrInsert(unitsByKey, `${unit.input} ${key}`, () => new Set()).add(unit);
@@ -187,7 +187,9 @@ function compatible(candidates: readonly Unit[], alternatives: ReadonlyMap<strin
 function withoutSharedObjects(units: readonly Unit[]): readonly Unit[] {
   const taken = new Set<string>();
   return units.filter(({ input, before, after }) => {
-    const keys = [before, after].flatMap((entries, side) => entries.map((it) => `${input} ${side} ${keyOf(it)}`));
+    const keys = [before, after].flatMap((entries, side) =>
+      entries.map((it) => `${input} ${side} ${definitionKey(it)}`),
+    );
     if (keys.some((key) => taken.has(key))) return false;
     for (const key of keys) taken.add(key);
     return true;
@@ -224,15 +226,15 @@ export function redefinitions(units: readonly Unit[]): readonly string[] {
 
 function redefinitionsWithin(units: readonly Unit[]): readonly string[] {
   const changed = units.filter(({ isChanged }) => isChanged);
-  const baselineKeys = new Set(changed.flatMap(({ before }) => before.map(keyOf)));
+  const baselineKeys = new Set(changed.flatMap(({ before }) => before.map(definitionKey)));
   const messages: string[] = [];
   for (const unit of changed) {
-    const addedPolicies = unit.after.filter((entry) => isPolicy(entry) && !baselineKeys.has(keyOf(entry)));
+    const addedPolicies = unit.after.filter((entry) => isPolicy(entry) && !baselineKeys.has(definitionKey(entry)));
     if (addedPolicies.length === 0) continue;
     const otherResources = possiblyDeployedWith(unit, units).flatMap(({ before }) => before);
-    const existing = Map.groupBy(otherResources, keyOf);
+    const existing = Map.groupBy(otherResources, definitionKey);
     for (const { resource, source } of addedPolicies) {
-      const definitions = existing.get(keyOf({ resource, source }));
+      const definitions = existing.get(definitionKey({ resource, source }));
       const replaced = definitions?.find((old) => !sameValue(old.resource.spec, resource.spec));
       if (replaced === undefined) continue;
       messages.push(
@@ -246,7 +248,7 @@ function redefinitionsWithin(units: readonly Unit[]): readonly string[] {
 /** Returns the other units of an input, without those that a shared workload or baseline policy marks as alternatives. */
 function possiblyDeployedWith(unit: Unit, units: readonly Unit[]): readonly Unit[] {
   const ownResources = [...unit.before.filter(isPolicy), ...unit.after.filter(isPod)];
-  const ownKeys = new Set(ownResources.map(keyOf));
-  const isAlternative = ({ before }: Unit): boolean => before.some((entry) => ownKeys.has(keyOf(entry)));
+  const ownKeys = new Set(ownResources.map(definitionKey));
+  const isAlternative = ({ before }: Unit): boolean => before.some((entry) => ownKeys.has(definitionKey(entry)));
   return units.filter((other) => other !== unit && other.input === unit.input && !isAlternative(other));
 }

@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { isObject, type JsonObject, KINDS } from "@bulrush/model";
 import { stringAt } from "./object-at.ts";
-import { type Files, OFFLINE, type Outcome, run, withFiles } from "./run.ts";
+import { type Files, OFFLINE, type ProgramOutcome, run, withFiles } from "./run.ts";
 import { holdsPolicy } from "./skipped.ts";
 import type { Tree } from "./tree.ts";
 import { UNSET } from "./variables.ts";
@@ -122,7 +122,7 @@ export async function renderChart(
   tree: Tree,
   { fields, files, edits, errors: [error] }: Chart,
   { name, namespace = "default", values, environment }: Release,
-): Promise<(Outcome & { readonly missing?: string }) | undefined> {
+): Promise<(ProgramOutcome & { readonly missing?: string }) | undefined> {
   if (error !== undefined) return { error };
   const release = name ?? stringAt(fields, "name")?.match(/^[a-z0-9][a-z0-9-]{0,52}$/)?.[0] ?? "release";
   // A schema can refer to any file or URL.
@@ -131,7 +131,7 @@ export async function renderChart(
   for (const path of valuesFiles.keys()) flags.push(`--values=${path}`);
   // The release can be named after a directory, whose name can look like a flag.
   const argv = ["helm", "template", `--namespace=${namespace}`, ...flags, "--", release, "./chart"];
-  const render = (edit: (template: string) => string): Promise<Outcome | undefined> => {
+  const render = (edit: (template: string) => string): Promise<ProgramOutcome | undefined> => {
     const copy = new Map(valuesFiles);
     for (const [path, file] of files) {
       const isTemplate = /(?:^|\/)templates\//.test(path);

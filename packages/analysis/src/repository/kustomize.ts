@@ -3,7 +3,7 @@ import { basename, dirname, isAbsolute, join, relative, resolve } from "node:pat
 import { getOrInsert } from "@bulrush/base";
 import { isObject, type JsonObject } from "@bulrush/model";
 import { objectAt, stringAt } from "./object-at.ts";
-import { type Environment, OFFLINE, type Outcome, run, withFiles } from "./run.ts";
+import { type Environment, OFFLINE, type ProgramOutcome, run, withFiles } from "./run.ts";
 import { realPath, type Tree } from "./tree.ts";
 
 /** The names that Kustomize accepts for its file. */
@@ -16,7 +16,7 @@ const PLUGIN_FIELD = /^(?:generators|transformers|validators)$/iu;
 const REMOTE = /^(?:[\w+]+:(?::|\/\/)|[\w.-]+@[\w.-]+[:/]|github\.com[:/])\S*$/i;
 
 /** One kustomization file. All paths are absolute. */
-export interface Layer {
+export interface KustomizeLayer {
   readonly file: string;
   /** Its fields without `omitted`. No path in them leads above the root of the file system. */
   readonly fields: JsonObject;
@@ -63,7 +63,7 @@ function mapPaths(value: unknown, replace: (path: string, field: string) => stri
   );
 }
 
-function readLayer(tree: Tree, file: string): Layer {
+function readLayer(tree: Tree, file: string): KustomizeLayer {
   const base = dirname(file);
   const [written] = tree.resolve(file, base) ? tree.documents(tree.text(file)) : [];
   const { helmCharts, helmGlobals: _, ...own } = written ?? {};
@@ -119,15 +119,15 @@ function isExternalGenerator({ apiVersion, kind }: JsonObject): boolean {
   return apiVersion !== "builtin" || String(kind).startsWith("Helm");
 }
 
-function hasPlugins({ fields }: Layer): boolean {
+function hasPlugins({ fields }: KustomizeLayer): boolean {
   return Object.entries(fields).some(([name, value]) => PLUGIN_FIELD.test(name) && [value ?? []].flat().length > 0);
 }
 
 /** Returns a kustomization, followed by those that it includes directly or indirectly. */
-export function layersOf(tree: Tree, file: string): readonly Layer[] {
+export function layersOf(tree: Tree, file: string): readonly KustomizeLayer[] {
   const queue = new Set([file]);
-  const known = tree.once(`layers ${tree.root}`, () => new Map<string, Layer>());
-  const layers: Layer[] = [];
+  const known = tree.once(`layers ${tree.root}`, () => new Map<string, KustomizeLayer>());
+  const layers: KustomizeLayer[] = [];
   // The loop also visits the bases that it adds, each once, so a cycle ends.
   for (const next of queue) {
     const layer = getOrInsert(known, next, () => readLayer(tree, next));
@@ -138,12 +138,12 @@ export function layersOf(tree: Tree, file: string): readonly Layer[] {
 }
 
 /** Returns whether a build lacks objects that its patches may name. A Component is built without what it is added to. */
-export function isPartial(layers: readonly Layer[]): boolean {
+export function isPartial(layers: readonly KustomizeLayer[]): boolean {
   return layers[0]?.fields["kind"] === "Component" || layers.some(({ omitted }) => omitted.length > 0);
 }
 
 /** Returns the patches of a layer, each with its text and a target. Only a patch with a target may match nothing. */
-export function patchesOf(tree: Tree, { file, fields }: Layer): readonly JsonObject[] {
+export function patchesOf(tree: Tree, { file, fields }: KustomizeLayer): readonly JsonObject[] {
   const legacy = [fields["patchesStrategicMerge"] ?? []].flat().map(String);
   const converted = legacy.map((entry) => (isInline(entry) ? { patch: entry } : { path: entry }));
   const entries = [converted, fields["patches"] ?? []].flat();
@@ -165,7 +165,7 @@ export function patchesOf(tree: Tree, { file, fields }: Layer): readonly JsonObj
  * Builds the first layer without what is omitted. Kustomize gets a copy of the files that the layers name, so it reads
  * nothing else, and no other file can change the result. Returns undefined if it is not installed.
  */
-export function buildLayers(tree: Tree, layers: readonly Layer[]): Promise<Outcome | undefined> {
+export function buildLayers(tree: Tree, layers: readonly KustomizeLayer[]): Promise<ProgramOutcome | undefined> {
   const [error] = layers.flatMap(({ errors }) => errors);
   if (error !== undefined) return Promise.resolve({ error });
   const copy = new Map<string, string | { text: string }>(layers.flatMap(({ files }) => files.map((it) => [it, it])));
@@ -186,7 +186,7 @@ export async function buildKustomization(
   directory: string,
   env: Environment,
   flags: readonly string[] = [],
-): Promise<Outcome | undefined> {
+): Promise<ProgramOutcome | undefined> {
   const result =
     (await run(["kustomize", "build", directory, ...flags], "/", env, OFFLINE)) ??
     (await run(["kubectl", "kustomize", directory, ...flags], "/", env, OFFLINE));

@@ -5,9 +5,9 @@
  */
 import { dirname } from "node:path";
 import { isPolicy } from "./deployments.ts";
-import { both, type Pair, type RenderedPair, resourcesOf, type Side } from "./pairs.ts";
+import { both, type Pair, type RenderedPair, resourcesOf, type ComparedSide } from "./pairs.ts";
 import type { Part } from "./parts.ts";
-import { keyOf } from "./repository.ts";
+import { definitionKey } from "./repository.ts";
 
 interface PlacedPolicy {
   /** Identifies the policy and its owner. */
@@ -46,14 +46,14 @@ export function movedPolicies(
   return { incomplete: [...incomplete], notes: [...notes] };
 }
 
-function policiesOf(pair: RenderedPair, side: Side): readonly PlacedPolicy[] {
+function policiesOf(pair: RenderedPair, side: ComparedSide): readonly PlacedPolicy[] {
   const part = pair.parts[side] ?? pair.part;
   const owner = ownerOf(part);
   const isInNewPart = pair.parts[0] === undefined;
   return resourcesOf([pair], side)
     .filter(isPolicy)
     .map((it) => ({
-      id: `${owner} ${keyOf(it)}`,
+      id: `${owner} ${definitionKey(it)}`,
       namespace: it.resource.metadata.namespace,
       owner,
       part,

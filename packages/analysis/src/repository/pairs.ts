@@ -2,13 +2,13 @@
 import { dirname, join } from "node:path";
 import { compareCodePoints } from "@bulrush/base";
 import type { Part } from "./parts.ts";
-import { type Rendered, unrendered } from "./render.ts";
+import { type RenderedPart, unrendered } from "./render.ts";
 import type { RepositoryResource } from "./repository.ts";
 import { holdsPolicy } from "./skipped.ts";
 import type { Tree } from "./tree.ts";
 
 /** 0 is the baseline, and 1 the proposed state. */
-export type Side = 0 | 1;
+export type ComparedSide = 0 | 1;
 /** The baseline's version of something, and the proposed one. */
 export type Both<T> = readonly [T, T];
 
@@ -22,10 +22,10 @@ export interface Pair {
 }
 
 export interface RenderedPair extends Pair {
-  readonly results: Both<Rendered>;
+  readonly results: Both<RenderedPart>;
 }
 
-export function both<T>(of: (side: Side) => T): Both<T> {
+export function both<T>(of: (side: ComparedSide) => T): Both<T> {
   return [of(0), of(1)];
 }
 
@@ -34,7 +34,7 @@ export function isTouched({ parts: [before, after] }: Pair): boolean {
   return before?.digest === undefined || before.digest !== after?.digest;
 }
 
-export function resourcesOf(pairs: readonly RenderedPair[], side: Side): readonly RepositoryResource[] {
+export function resourcesOf(pairs: readonly RenderedPair[], side: ComparedSide): readonly RepositoryResource[] {
   return pairs.flatMap(({ results }) => results[side].resources ?? []);
 }
 
@@ -44,7 +44,7 @@ export function unitOf({ input, part: { type, tree, entry, id, target } }: Pair)
   return isInDirectory ? `${input} ${tree.id(dirname(entry))} ${target}` : `${input} ${id}`;
 }
 
-export function hasObjects({ resources, foreign, skipped }: Rendered): boolean {
+export function hasObjects({ resources, foreign, skipped }: RenderedPart): boolean {
   return Boolean(resources?.length || foreign?.length || skipped?.length);
 }
 
@@ -108,10 +108,10 @@ function hasEditedPolicies({ tree, files }: Part, otherTree: Tree): boolean {
 /** If only one version of a part renders, uses its resources for both, so that they do not appear as added or deleted. */
 function reconcile(
   { part }: Pair,
-  before: Rendered | undefined,
-  after: Rendered | undefined,
+  before: RenderedPart | undefined,
+  after: RenderedPart | undefined,
   incomplete: string[],
-): Both<Rendered> {
+): Both<RenderedPart> {
   // The defaults of a chart need not be complete if it has environments.
   const isDefaults = part.environment === "";
   if (isDefaults && [before, after].every((it) => it === undefined || it.failure)) return [{}, {}];

@@ -8,7 +8,7 @@ import {
   mayDefineObjects,
   type ParsedManifest,
   parseManifest,
-  readObject,
+  readManifestObject,
   readSubmitted,
 } from "@bulrush/datastore/manifests";
 import { objectAt } from "./object-at.ts";
@@ -48,7 +48,7 @@ export function parseRepositoryFile(text: string, file: string, options: ParseOp
     const value = objectAt(written.value);
     if (typeof value["apiVersion"] !== "string" || typeof value["kind"] !== "string") {
       const isMeantAsManifest = !options.isDiscovered || [written.value].flat().some(resemblesResource);
-      return isMeantAsManifest ? readObject(written) : EMPTY_MANIFEST;
+      return isMeantAsManifest ? readManifestObject(written) : EMPTY_MANIFEST;
     }
     const field = value["kind"] === "Namespace" ? "name" : "namespace";
     const moved = options.isForced && { metadata: { ...objectAt(value, "metadata"), [field]: options.namespace } };
@@ -105,7 +105,7 @@ function readRepositoryObject(
   const kind = String(value["kind"]);
   if (isObject(value["sops"])) return "encrypted";
   if (!isWorkload(value) && lookupKind(apiVersion, kind) === undefined) {
-    if (validateEnvelope(value).some(({ severity }) => severity === "error")) return readObject(object);
+    if (validateEnvelope(value).some(({ severity }) => severity === "error")) return readManifestObject(object);
     if (!isMistyped(apiVersion, kind, value)) return undefined;
     const message = `Unknown kind "${kind}" of ${apiVersion}`;
     return { resources: [], problems: [{ severity: "error", message, path: ["kind"], source: object.position }] };

@@ -11,12 +11,12 @@ import {
 } from "@bulrush/datastore/manifests";
 import { type JsonObject, sameValue } from "@bulrush/model";
 import type { Root } from "./declaration.ts";
-import { deployersIn, expand, findRoot, type Placement, placementsOf } from "./deployers.ts";
+import { deployersIn, expand, findRoot, type DeployerPlacement, placementsOf } from "./deployers.ts";
 import { CHART_FILE, ENVIRONMENT_FILE, readChart } from "./helm.ts";
-import { isKustomization, type Layer, layersOf } from "./kustomize.ts";
+import { isKustomization, type KustomizeLayer, layersOf } from "./kustomize.ts";
 import {
   possibleValues,
-  type Rendered,
+  type RenderedPart,
   renderFile,
   renderHelm,
   renderKustomization,
@@ -26,7 +26,7 @@ import {
 } from "./render.ts";
 import type { PolicyInputs, RepositoryOptions } from "./repository.ts";
 import { holdsPolicy, policyDocuments, valuesReadBy } from "./skipped.ts";
-import { isWithin, nearest, Tree } from "./tree.ts";
+import { isInDirectory, nearest, Tree } from "./tree.ts";
 
 /** A plain file, a kustomization, a chart with the values of one environment, or one run of a render command. */
 export interface Part {
@@ -43,7 +43,7 @@ export interface Part {
   /** Set if it was declared. */
   readonly root?: Root;
   /** Set if it was discovered in a directory. */
-  readonly placement?: Placement;
+  readonly placement?: DeployerPlacement;
   /** Identifies its namespace and variables. */
   readonly target?: string;
   /** Whether a deployer or a declaration names its directory. */
@@ -54,11 +54,11 @@ export interface Part {
   readonly environment?: string | undefined;
   /** The absolute path of that values file. */
   readonly valuesFile?: string | undefined;
-  readonly render: () => Promise<Rendered>;
+  readonly render: () => Promise<RenderedPart>;
 }
 
 /** The parts of one path of the input, in the order in which later definitions win. */
-export interface Listing {
+export interface PartListing {
   readonly parts: readonly Part[];
   readonly inputs: PolicyInputs;
   /** For a render command, which may not read them: the files whose policies differ in the other copy. */
@@ -75,15 +75,15 @@ export async function listParts(
   index: number,
   options: RepositoryOptions,
   cache: Map<string, unknown>,
-): Promise<Listing> {
+): Promise<PartListing> {
   const isFile = path === "-" || !(await isDirectory(path));
   const tree = Tree.of(isFile ? dirname(path) : path, index, options, cache);
   if (!isFile || isKustomization(path)) return listDirectory(tree);
   const entry = join(tree.root, basename(path));
   const parse = { namespace: options.namespace, isDiscovered: false };
-  const render = async (): Promise<Rendered> => {
+  const render = async (): Promise<RenderedPart> => {
     if (path !== "-") return renderFile(tree, entry, parse, true);
-    let rendered: Rendered | undefined;
+    let rendered: RenderedPart | undefined;
     const { problems } = await readStream(options.stdin ?? process.stdin, DEFAULT_MAX_FILE_BYTES, (text) => {
       rendered = renderText(text, path, path, parse);
       return EMPTY_MANIFEST;
@@ -145,7 +145,7 @@ export function omittedEntries(tree: Tree): Part {
 }
 
 /** Returns every file that the layers of a kustomization name. */
-export function filesOf(layers: readonly Layer[]): readonly string[] {
+export function filesOf(layers: readonly KustomizeLayer[]): readonly string[] {
   const distinctLayers = [...new Set(layers)];
   const named = distinctLayers.flatMap(({ file, files, valuesFiles }) => [file, ...files, ...valuesFiles]);
   return [...new Set(named)];
@@ -155,7 +155,7 @@ export function filesOf(layers: readonly Layer[]): readonly string[] {
 interface Scan extends Pick<PolicyInputs, "references"> {
   readonly files: readonly string[];
   /** The distinct placements of each directory that a deployer names. */
-  readonly placements: ReadonlyMap<string, ReadonlyMap<string, Placement>>;
+  readonly placements: ReadonlyMap<string, ReadonlyMap<string, DeployerPlacement>>;
   /** The text of each file that may define a policy. */
   readonly policies: ReadonlyMap<string, string>;
   /** The directory to which the paths of deployers are relative. */
@@ -165,7 +165,7 @@ interface Scan extends Pick<PolicyInputs, "references"> {
 /** Lists a tree and the directories that its deployers name, and searches the manifests without parsing them. */
 export function scan(tree: Tree): Scan {
   const files = new Set(tree.list(tree.root));
-  const placements = new Map<string, Map<string, Placement>>();
+  const placements = new Map<string, Map<string, DeployerPlacement>>();
   const policies = new Map<string, string>();
   const listed = new Set([tree.root]);
   const searched = new Set<string>();
@@ -218,7 +218,7 @@ interface Discovery extends Scan {
   readonly parts: Map<string, Part>;
 }
 
-function listDirectory(tree: Tree): Listing {
+function listDirectory(tree: Tree): PartListing {
   const discovery: Discovery = { ...scan(tree), tree, parts: new Map() };
   const kustomizeDirectories = addKustomizations(discovery);
   const chartDirectories = addCharts(discovery);
@@ -235,7 +235,7 @@ function listDirectory(tree: Tree): Listing {
 function addParts(
   { tree, placements, parts }: Discovery,
   source: Pick<Part, "type" | "entry" | "files" | "environment" | "valuesFile">,
-  render: (options: Placement & { isDiscovered: true }) => Promise<Rendered>,
+  render: (options: DeployerPlacement & { isDiscovered: true }) => Promise<RenderedPart>,
   layout?: unknown,
 ): void {
   const deployedIn = source.type === "unused" ? undefined : nearest(placements, dirname(source.entry));
@@ -243,7 +243,7 @@ function addParts(
   const digest = JSON.stringify([layout, source.files.map((file) => tree.digest(file))]);
   const isNamed = placements.has(dirname(source.entry));
   const hasVariables = (): boolean => source.files.some((file) => tree.text(file).includes("${"));
-  for (const placement of placed?.values() ?? [{} as Placement]) {
+  for (const placement of placed?.values() ?? [{} as DeployerPlacement]) {
     const { namespace = tree.options.namespace, isForced = false } = placement;
     const offeredVariables = placement.variables ?? {};
     const usesVariables = Object.keys(offeredVariables).length > 0 && hasVariables();
@@ -307,7 +307,7 @@ function addCharts(discovery: Discovery): ReadonlySet<string> {
       const own = new Map([...chart.files].filter(([path]) => path === environment || !environments.includes(path)));
       const valuesFile = own.get(environment ?? "");
       const values = valuesFile === undefined ? [] : [valuesFile];
-      const render = ({ namespace }: Placement): Promise<Rendered> =>
+      const render = ({ namespace }: DeployerPlacement): Promise<RenderedPart> =>
         renderHelm(tree, dirname(entry), { ...chart, files: own }, { namespace, values, environment });
       const source = { entry, files: [...own.values()], environment, valuesFile };
       const layout = [...own.keys(), chart.errors.length];
@@ -342,7 +342,7 @@ function addRemainingFiles(
     if (inChart.has(entry) && !isStray) {
       const path = relative(chart ?? entry, entry);
       if (CHART_FILE.test(path) || ENVIRONMENT_FILE.test(path)) continue;
-      const render = (): Promise<Rendered> => Promise.resolve(possibleValues(tree, entry));
+      const render = (): Promise<RenderedPart> => Promise.resolve(possibleValues(tree, entry));
       addParts(discovery, { type: "unused", entry, files: [entry] }, render);
       continue;
     }
@@ -366,6 +366,6 @@ export function policyInputsOf({ policies, references, root }: Scan, parts: read
     values: valuesReadBy(documents),
     variables: new Set(documents.join().match(/(?<=\$\{)\w+/g)),
     references,
-    hasPolicies: (path) => expand(root, path).some((it) => withPolicies.some(({ entry }) => isWithin(it, entry))),
+    hasPolicies: (path) => expand(root, path).some((it) => withPolicies.some(({ entry }) => isInDirectory(it, entry))),
   };
 }

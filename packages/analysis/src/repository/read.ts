@@ -6,7 +6,7 @@ import pMap from "p-map";
 import { chooseDefinitions } from "./choose.ts";
 import { isFollowed } from "./deployers.ts";
 import { listParts, NO_INPUTS, type Part } from "./parts.ts";
-import { type Rendered, unrendered } from "./render.ts";
+import { type RenderedPart, unrendered } from "./render.ts";
 import {
   type ForeignObject,
   formatNames,
@@ -17,7 +17,7 @@ import {
   type SkippedInput,
 } from "./repository.ts";
 import { readRegistrations } from "./registrations.ts";
-import { nameOf, reasonOf, skipNotes, skipObject } from "./skipped.ts";
+import { formatObject, reasonOf, skipNotes, skipObject } from "./skipped.ts";
 import { digestOf } from "./tree.ts";
 
 export const RENDERING: { readonly concurrency: number } = { concurrency: Math.min(availableParallelism(), 8) };
@@ -32,7 +32,7 @@ export const RENDERING: { readonly concurrency: number } = { concurrency: Math.m
 export async function readRepository(paths: readonly string[], options: RepositoryOptions = {}): Promise<Repository> {
   const cache = new Map<string, unknown>();
   const listings = await pMap(paths, (path, index) => listParts(path, index, options, cache), { concurrency: 1 });
-  const renderAll = (parts: readonly Part[]): Promise<Rendered[]> => pMap(parts, renderWithDefaults, RENDERING);
+  const renderAll = (parts: readonly Part[]): Promise<RenderedPart[]> => pMap(parts, renderWithDefaults, RENDERING);
   const rendered = await pMap(listings, ({ parts }) => renderAll(parts), { concurrency: 1 });
   const { policyInputs } = options;
   const copies = listings.map(({ inputs }) => (policyInputs ? [inputs, policyInputs] : [inputs]));
@@ -40,7 +40,7 @@ export async function readRepository(paths: readonly string[], options: Reposito
 }
 
 /** Renders a part, but skips the environments of a chart, because they are alternatives to its defaults. */
-async function renderWithDefaults({ tree, valuesFile, render }: Part): Promise<Rendered> {
+async function renderWithDefaults({ tree, valuesFile, render }: Part): Promise<RenderedPart> {
   if (!valuesFile) return render();
   const { skipped = [] } = unrendered(tree, valuesFile, [valuesFile], "template");
   return { skipped };
@@ -63,7 +63,7 @@ export function combineInputs(copies: readonly (readonly PolicyInputs[])[]): Pol
 }
 
 /** A rendered part, with its place in a change. */
-export interface ScopedPart extends Rendered {
+export interface ScopedPart extends RenderedPart {
   /** Becomes part of its digests, so that an object that one overlay gains does not cancel one that another loses. */
   readonly scope?: string;
   readonly mayHaveMoved?: boolean;
@@ -116,7 +116,7 @@ function toSkippedInput({ policy, ...input }: Skip, part: ScopedPart, policyInpu
 }
 
 /** Returns phrases that count the skipped objects and files that do not affect traffic. */
-function describeHarmlessInputs(parts: readonly Rendered[], foreign: readonly ForeignObject[]): readonly string[] {
+function describeHarmlessInputs(parts: readonly RenderedPart[], foreign: readonly ForeignObject[]): readonly string[] {
   const objects = foreign.filter((object) => !reasonOf(object));
   const kinds = objects.map(({ value }) => String(value["kind"])).sort();
   const otherFiles = parts.filter(({ isOther }) => isOther).length;
@@ -138,7 +138,7 @@ export function repositoryOf(
   const harmless = describeHarmlessInputs(parts, foreign);
   const built = parts.flatMap((it) => it.built ?? []).sort();
   const readPaths = [...new Set([...built, ...chosen.resources.map(({ source }) => source.file)])];
-  const followed = new Set(foreign.flatMap(({ value }) => (isFollowed(value, readPaths) ? nameOf(value) : [])));
+  const followed = new Set(foreign.flatMap(({ value }) => (isFollowed(value, readPaths) ? formatObject(value) : [])));
   return {
     ...chosen,
     registrations: foreign.flatMap(({ value }) => readRegistrations(value)),

@@ -1,6 +1,6 @@
 /** Reads which Services the API server calls: admission webhooks, conversion webhooks and aggregated APIs. */
 import type { JsonObject } from "@bulrush/model";
-import { listOf } from "../lint/policy-view.ts";
+import { listInField } from "../lint/policy-view.ts";
 import { objectAt, stringAt } from "./object-at.ts";
 
 /** A port of a Service that the API server calls. */
@@ -24,7 +24,7 @@ const DEFAULT_PORT = 443;
 const SERVICE_URL = /^https:\/\/([^./]+)\.([^./]+)\.svc(?:\.cluster\.local)?(?::(\d+))?(?:\/|$)/;
 
 function webhookConfigs(object: JsonObject): JsonObject[] {
-  return listOf(object, "webhooks").map((webhook) => objectAt(webhook, "clientConfig"));
+  return listInField(object, "webhooks").map((webhook) => objectAt(webhook, "clientConfig"));
 }
 
 export const REGISTRATION_KINDS: readonly RegistrationKind[] = [

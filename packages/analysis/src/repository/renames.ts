@@ -6,7 +6,7 @@
  */
 import { sameValue } from "@bulrush/model";
 import { objectAt } from "./object-at.ts";
-import { keyOf, type Repository, type RepositoryResource, type Workload } from "./repository.ts";
+import { definitionKey, type Repository, type RepositoryResource, type Workload } from "./repository.ts";
 import { WORKLOAD_ANNOTATION, WORKLOAD_KINDS } from "./workloads.ts";
 
 /** Returns the baseline in which each removed workload has the name of an equal one that `proposed` adds, if any. */
@@ -36,8 +36,8 @@ function renameTo(entry: RepositoryResource, workload: Workload): RepositoryReso
 }
 
 function workloadsOnlyIn({ resources }: Repository, other: Repository): readonly RepositoryResource[] {
-  const known = new Set(other.resources.map(keyOf));
-  return resources.filter((entry) => entry.workload && !entry.workload.owner && !known.has(keyOf(entry)));
+  const known = new Set(other.resources.map(definitionKey));
+  return resources.filter((entry) => entry.workload && !entry.workload.owner && !known.has(definitionKey(entry)));
 }
 
 /** Returns what a policy can know about a workload, except for the labels that its controller derives from its name. */

@@ -4,7 +4,7 @@ import { type Problem, truncateProblem } from "@bulrush/convert";
 import { failedManifest, hasManifestExtension, mayDefineObjects } from "@bulrush/datastore/manifests";
 import { sameValue } from "@bulrush/model";
 import { type Chart, isRenderedInFull, isTest, type Release, renderChart } from "./helm.ts";
-import { buildLayers, isKustomization, isPartial, type Layer, patchesOf } from "./kustomize.ts";
+import { buildLayers, isKustomization, isPartial, type KustomizeLayer, patchesOf } from "./kustomize.ts";
 import { objectAt, stringAt } from "./object-at.ts";
 import { type ParseOptions, parseRepositoryFile } from "./parse.ts";
 import type { ForeignObject, RepositoryResource, Skip, SkipReason } from "./repository.ts";
@@ -20,7 +20,7 @@ import {
 import { digestOf, type Tree } from "./tree.ts";
 
 /** The result of reading one part of the input. */
-export interface Rendered {
+export interface RenderedPart {
   readonly resources?: readonly RepositoryResource[];
   readonly problems?: readonly Problem[];
   readonly foreign?: readonly ForeignObject[];
@@ -53,7 +53,7 @@ const SOPS_TEXT = /\bENC\[AES256_GCM,/;
 const TEMPLATE_SYNTAX = /\{[{%]/;
 
 /** Parses a text. Lists it as skipped if part of it cannot be read. */
-export function renderText(text: string, path: string, id: string, options: ParseOptions): Rendered {
+export function renderText(text: string, path: string, id: string, options: ParseOptions): RenderedPart {
   const { isUnreadable, ...parsed } = parseRepositoryFile(text, path, options);
   const isEmpty = parsed.resources.length + parsed.foreign.length + parsed.problems.length === 0;
   let reason: SkipReason | undefined;
@@ -79,7 +79,7 @@ export async function renderFile(
   file: string,
   options: ParseOptions,
   isDeployed: boolean,
-): Promise<Rendered> {
+): Promise<RenderedPart> {
   const { text, problems } = await tree.read(file);
   const isToolFile = options.isDiscovered && tree.isToolFile(file);
   const opaque = (reason: SkipReason): Skip[] => [{ ...tree.skip(file, reason), policy: () => [tree.digest(file)] }];
@@ -116,7 +116,7 @@ export async function renderFile(
 }
 
 /** Describes a file that has no objects. A deployer can pass a file of any name to Helm. */
-export function possibleValues(tree: Tree, file: string): Rendered {
+export function possibleValues(tree: Tree, file: string): RenderedPart {
   const policy: Skip["policy"] = ({ values }) =>
     tree
       .documents(tree.text(file))
@@ -135,7 +135,7 @@ export function unrendered(
   files: readonly string[],
   reason: SkipReason,
   detail?: string,
-): Rendered {
+): RenderedPart {
   const policies = files.filter((file) => holdsPolicy(tree.text(file)));
   const policy: Skip["policy"] = (inputs) =>
     files.flatMap((file) => {
@@ -168,7 +168,7 @@ export function renderOutput(
   built: string,
   options: Omit<ParseOptions, "isDiscovered">,
   fileOf: (text: string) => string,
-): Required<Pick<Rendered, "built" | "resources" | "problems" | "foreign" | "skipped">> {
+): Required<Pick<RenderedPart, "built" | "resources" | "problems" | "foreign" | "skipped">> {
   const documents = output.split(/^---(?=\s|$)/m).map((text, i) => {
     const parse = { ...options, isDiscovered: false, isRendered: true };
     const parsed = tree.once(digestOf(parse, text), () => renderText(text, "", "", parse));
@@ -194,10 +194,10 @@ export function renderOutput(
 export async function renderKustomization(
   tree: Tree,
   file: string,
-  layers: readonly Layer[],
+  layers: readonly KustomizeLayer[],
   files: readonly string[],
   options: ParseOptions,
-): Promise<Rendered> {
+): Promise<RenderedPart> {
   const directory = dirname(file);
   const result = await tree.once(`build ${tree.root} ${file}`, () => buildLayers(tree, layers));
   if (result === undefined) return unrendered(tree, directory, files, "unbuilt");
@@ -245,7 +245,7 @@ function withOriginalSource(entry: RepositoryResource, originals: readonly Repos
 /** Returns what a partial build omitted, the patches that name none of its objects, and the omitted charts' values. */
 function unappliedSettings(
   tree: Tree,
-  layers: readonly Layer[],
+  layers: readonly KustomizeLayer[],
   resources: readonly RepositoryResource[],
   foreign: readonly ForeignObject[],
 ): readonly unknown[] {
@@ -275,7 +275,7 @@ function templatePathOf(chart: Chart, document: string): string {
 }
 
 /** Renders one release of the chart in `directory`. */
-export async function renderHelm(tree: Tree, directory: string, chart: Chart, release: Release): Promise<Rendered> {
+export async function renderHelm(tree: Tree, directory: string, chart: Chart, release: Release): Promise<RenderedPart> {
   const { namespace, values, environment = "" } = release;
   const result = await renderChart(tree, chart, release);
   const path = join(directory, environment);

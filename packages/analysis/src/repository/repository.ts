@@ -1,5 +1,5 @@
 import { formatList } from "@bulrush/base";
-import { identityOf, type ManifestResource, type Problem } from "@bulrush/convert";
+import { resourceIdentity, type ManifestResource, type Problem } from "@bulrush/convert";
 import { type JsonObject, objectName, type StringMap } from "@bulrush/model";
 import type { LoadOptions } from "@bulrush/datastore/manifests";
 import type { IgnoreChange } from "./ignore.ts";
@@ -143,8 +143,8 @@ export interface RepositoryOptions extends Pick<LoadOptions, "namespace" | "stdi
 }
 
 /** Identifies what a resource defines. A stand-in differs from a Pod of the same name. */
-export function keyOf({ resource, workload }: RepositoryResource): string {
-  return `${workload?.kind} ${identityOf(resource)}`;
+export function definitionKey({ resource, workload }: RepositoryResource): string {
+  return `${workload?.kind} ${resourceIdentity(resource)}`;
 }
 
 /** Formats a resource as `Kind namespace/name`, and a stand-in as its workload. */

@@ -6,12 +6,12 @@ import { globSync } from "node:fs";
 import { basename, dirname, join, normalize } from "node:path";
 import { hasManifestExtension } from "@bulrush/datastore/manifests";
 import { DECLARATION_FILE, type Declaration, type Root } from "./declaration.ts";
-import type { Placement } from "./deployers.ts";
+import type { DeployerPlacement } from "./deployers.ts";
 import { CHART_FILE, readChart } from "./helm.ts";
 import { type IgnoreTest, ignoreTest } from "./ignore.ts";
 import { isKustomization, kustomizationIn, layersOf } from "./kustomize.ts";
-import { filesOf, type Listing, omittedEntries, type Part, policyInputsOf, scan } from "./parts.ts";
-import { type Rendered, renderFile, renderHelm, renderKustomization, TEMPLATE_NAME } from "./render.ts";
+import { filesOf, type PartListing, omittedEntries, type Part, policyInputsOf, scan } from "./parts.ts";
+import { type RenderedPart, renderFile, renderHelm, renderKustomization, TEMPLATE_NAME } from "./render.ts";
 import { holdsPolicy } from "./skipped.ts";
 import { digestOf, type Tree } from "./tree.ts";
 
@@ -26,7 +26,7 @@ interface Source extends Pick<Part, "type" | "entry" | "files" | "render"> {
 const NAME = "{name}";
 
 /** Lists the parts of the declared roots, and an unused part for each other file that may be deployed. */
-export function listRoots(tree: Tree, declaration: Declaration): Listing {
+export function listRoots(tree: Tree, declaration: Declaration): PartListing {
   const scanned = scan(tree);
   const isUndeployed = ignoreTest(declaration.undeployed.join("\n"));
   const parts: Part[] = [];
@@ -54,7 +54,7 @@ export function listRoots(tree: Tree, declaration: Declaration): Listing {
     const isCandidate =
       replacesChart || hasManifestExtension(path) || TEMPLATE_NAME.test(path) || path.endsWith(".tpl");
     if (!isCandidate || usedFiles.has(entry) || isUndeployed(path)) continue;
-    const render = async (): Promise<Rendered> =>
+    const render = async (): Promise<RenderedPart> =>
       replacesChart ? describeOtherTool(tree, entry) : describeUndeclared(tree, entry);
     parts.push({
       type: "unused",
@@ -107,7 +107,7 @@ function locate(tree: Tree, path: string): string | undefined {
 function sourcesOf(tree: Tree, root: Root, isUndeployed: IgnoreTest): readonly Source[] {
   const path = locate(tree, root.path);
   if (path === undefined) return [];
-  const placement: Placement = {
+  const placement: DeployerPlacement = {
     namespace: root.targetNamespace ?? root.namespace ?? tree.options.namespace,
     isForced: root.targetNamespace !== undefined,
     variables: root.variables ?? {},
@@ -117,11 +117,11 @@ function sourcesOf(tree: Tree, root: Root, isUndeployed: IgnoreTest): readonly S
   return chartSources(tree, path, { ...root, namespace: placement.namespace }, isUndeployed);
 }
 
-function manifestSources(tree: Tree, path: string, placement: Placement): readonly Source[] {
+function manifestSources(tree: Tree, path: string, placement: DeployerPlacement): readonly Source[] {
   const files = tree.isDirectory(path) ? tree.list(path) : [path];
   const manifests = files.filter((file) => hasManifestExtension(file) || isKustomization(file));
   return manifests.map((entry) => {
-    const render = async (): Promise<Rendered> => {
+    const render = async (): Promise<RenderedPart> => {
       const rendered = await renderFile(tree, entry, { ...placement, isDiscovered: true }, true);
       if (!isKustomization(entry) && basename(entry) !== "Chart.yaml") return rendered;
       return { ...rendered, ...describeOtherTool(tree, entry) };
@@ -130,13 +130,13 @@ function manifestSources(tree: Tree, path: string, placement: Placement): readon
   });
 }
 
-function kustomizationSources(tree: Tree, directory: string, placement: Placement): readonly Source[] {
+function kustomizationSources(tree: Tree, directory: string, placement: DeployerPlacement): readonly Source[] {
   const entry = kustomizationIn(directory, tree);
   if (entry === undefined) return [];
   const layers = layersOf(tree, entry);
   const files = filesOf(layers);
   const layout = layers.map(({ errors }) => errors.length);
-  const render = (): Promise<Rendered> =>
+  const render = (): Promise<RenderedPart> =>
     renderKustomization(tree, entry, layers, files, { ...placement, isDiscovered: true });
   return [{ type: "kustomization", entry, files, used: files, layout, render }];
 }
@@ -153,7 +153,7 @@ function chartSources(tree: Tree, directory: string, root: Root, isUndeployed: I
     valuesFiles.push(file);
     return file;
   });
-  const render = async (): Promise<Rendered> => {
+  const render = async (): Promise<RenderedPart> => {
     const rendered = await renderHelm(tree, directory, chart, {
       name: root.release,
       namespace: root.namespace,
@@ -169,12 +169,12 @@ function chartSources(tree: Tree, directory: string, root: Root, isUndeployed: I
 }
 
 /** Describes a file that makes Flux or Argo CD choose another tool than the declared one, and so deploy something else. */
-function describeOtherTool(tree: Tree, file: string): Rendered {
+function describeOtherTool(tree: Tree, file: string): RenderedPart {
   return { skipped: [{ ...tree.skip(file, "tool"), policy: () => [tree.digest(file)] }] };
 }
 
 /** Describes a file that no root uses. Its resources never take part in a comparison. */
-async function describeUndeclared(tree: Tree, file: string): Promise<Rendered> {
+async function describeUndeclared(tree: Tree, file: string): Promise<RenderedPart> {
   const options = { namespace: tree.options.namespace, isDiscovered: true };
   const { resources = [], problems: _, ...rest } = await renderFile(tree, file, options, true);
   const skip = tree.skip(file, "undeclared");

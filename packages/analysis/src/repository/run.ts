@@ -7,7 +7,7 @@ import { hasCode, messageOf, readAtMost } from "@bulrush/base";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 /** A program's standard output, or its error message. */
-export type Outcome = { readonly output: string } | { readonly error: string };
+export type ProgramOutcome = { readonly output: string } | { readonly error: string };
 /** The files of a directory by relative path: the absolute path of a file to copy, or a text. */
 export type Files = ReadonlyMap<string, string | { readonly text: string }>;
 
@@ -55,7 +55,7 @@ export function run(
   cwd: string,
   env: Environment,
   added: Environment,
-): Promise<Outcome | undefined> {
+): Promise<ProgramOutcome | undefined> {
   // A relative entry would find a program in the repository, and so would an empty PATH.
   const PATH = (env["PATH"] ?? "").split(delimiter).filter(isAbsolute).join(delimiter) || "/nonexistent";
   return withFiles(new Map(), async (HOME) => {

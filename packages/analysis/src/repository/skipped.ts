@@ -130,7 +130,7 @@ function groupOf(object: JsonObject): string {
 }
 
 /** Formats an object as `Kind namespace/name`. */
-export function nameOf(object: JsonObject): string {
+export function formatObject(object: JsonObject): string {
   const name = stringAt(object, "metadata", "name") ?? "";
   const namespace = stringAt(object, "metadata", "namespace");
   return objectName({ kind: String(object["kind"]), name, ...(namespace && { namespace }) });
@@ -151,7 +151,7 @@ export function reasonOf({ value, reason }: ForeignObject): SkipReason | undefin
 export function skipObject(object: ForeignObject, inputs: PolicyInputs): readonly Skip[] {
   const { value, file: path, variables } = object;
   // Kustomize appends a hash to the name of a ConfigMap that it generates.
-  const id = nameOf(value).replace(/-[2-9bcdfghkmt]{10}$/, "");
+  const id = formatObject(value).replace(/-[2-9bcdfghkmt]{10}$/, "");
   const isSource = /^(?:ConfigMap|(?:External|Sealed)?Secret) /.test(id);
   const isUsed = isSource && inputs.references.includes(id.replace(/.*[ /]/, ""));
   const reason = isUsed ? "values" : reasonOf(object);
@@ -166,7 +166,7 @@ export function skipObject(object: ForeignObject, inputs: PolicyInputs): readonl
     const used = data.filter(([name]) => isUsed && inputs.variables.has(name));
     return [...settings, ...used, ...policyValues({ ...value, metadata: undefined }, inputs)];
   };
-  return [{ id, path, object: nameOf(value), reason, digest, policy }];
+  return [{ id, path, object: formatObject(value), reason, digest, policy }];
 }
 
 /** Returns the JSON of those fields of a deployer that can change its policies and are not evaluated. */

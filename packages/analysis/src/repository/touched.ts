@@ -4,8 +4,8 @@
  */
 import { join } from "node:path";
 import { isPolicy } from "./deployments.ts";
-import { type Both, both, type Pair, type RenderedPair, resourcesOf, type Side, unitOf } from "./pairs.ts";
-import { type Listing, NO_INPUTS } from "./parts.ts";
+import { type Both, both, type Pair, type RenderedPair, resourcesOf, type ComparedSide, unitOf } from "./pairs.ts";
+import { type PartListing, NO_INPUTS } from "./parts.ts";
 import { combineInputs, repositoryOf, type ScopedPart } from "./read.ts";
 import type { Repository, RepositoryResource } from "./repository.ts";
 import type { Tree } from "./tree.ts";
@@ -14,7 +14,7 @@ import type { Tree } from "./tree.ts";
 export type Differs = (...versions: Both<readonly RepositoryResource[]>) => boolean;
 
 interface ChangeContext {
-  readonly listings: readonly Both<Listing | undefined>[];
+  readonly listings: readonly Both<PartListing | undefined>[];
   readonly touched: readonly RenderedPair[];
   readonly differs: Differs;
   /** The IDs of all units, touched or not. */
@@ -25,7 +25,7 @@ interface ChangeContext {
 
 /** Returns both versions of a repository that consists of only the `touched` subset of `pairs`. */
 export function touchedRepositories(
-  listings: readonly Both<Listing | undefined>[],
+  listings: readonly Both<PartListing | undefined>[],
   pairs: readonly Pair[],
   touched: readonly RenderedPair[],
   differs: Differs,
@@ -47,7 +47,7 @@ export function touchedRepositories(
   });
 }
 
-function scopedPartOf(context: ChangeContext, pair: RenderedPair, side: Side): ScopedPart {
+function scopedPartOf(context: ChangeContext, pair: RenderedPair, side: ComparedSide): ScopedPart {
   const rendered = pair.results[side];
   const skipped = (rendered.skipped ?? []).filter(
     ({ reason, id }) => reason !== "disabled" || mayHideChange(context, pair, id, side),
@@ -63,7 +63,7 @@ function scopedPartOf(context: ChangeContext, pair: RenderedPair, side: Side): S
 }
 
 /** Returns whether a change may affect the disabled text of a template without showing in its rendered policies. */
-function mayHideChange(context: ChangeContext, pair: RenderedPair, template: string, side: Side): boolean {
+function mayHideChange(context: ChangeContext, pair: RenderedPair, template: string, side: ComparedSide): boolean {
   if (!isDisabled(context.touched, pair.input, template, side)) return false;
   const outputs = both((copy) => {
     const file = fileNameOf(context, pair, template, copy);
@@ -85,18 +85,23 @@ function isEdited(context: ChangeContext, pair: Pair, path: string): boolean {
 }
 
 /** Returns a relative path in one copy as the user would type it. */
-function fileNameOf(context: ChangeContext, pair: Pair, path: string, side: Side): string {
+function fileNameOf(context: ChangeContext, pair: Pair, path: string, side: ComparedSide): string {
   const tree = treeOf(context, pair, side) ?? pair.part.tree;
   return tree.name(join(tree.root, path));
 }
 
-function treeOf({ listings }: ChangeContext, { input }: Pair, side: Side): Tree | undefined {
+function treeOf({ listings }: ChangeContext, { input }: Pair, side: ComparedSide): Tree | undefined {
   const listing = listings[input]?.[side];
   return listing?.parts[0]?.tree;
 }
 
 /** Returns whether no part renders a template in full, given the template's path relative to an input. */
-export function isDisabled(pairs: readonly RenderedPair[], input: number, template: string, side: Side): boolean {
+export function isDisabled(
+  pairs: readonly RenderedPair[],
+  input: number,
+  template: string,
+  side: ComparedSide,
+): boolean {
   const tree = pairs.find((pair) => pair.input === input && pair.parts[side])?.parts[side]?.tree;
   if (tree === undefined) return true;
   const file = join(tree.root, template);

@@ -36,7 +36,7 @@ const SMALL_FILE = Buffer.alloc(64 * 1024);
 const MAX_KEPT_BYTES = 256 * 1024;
 
 /** Returns whether an absolute path is a directory or lies below it. */
-export function isWithin(directory: string, path: string): boolean {
+export function isInDirectory(directory: string, path: string): boolean {
   return path === directory || path.startsWith(directory.endsWith("/") ? directory : `${directory}/`);
 }
 
@@ -116,7 +116,7 @@ export class Tree {
 
   /** Returns a path relative to the root, which is the same in another copy of the repository. */
   id(path: string): string {
-    return isWithin(this.root, path) && this.root !== "/"
+    return isInDirectory(this.root, path) && this.root !== "/"
       ? path.slice(this.root.length + 1)
       : relative(this.root, path);
   }
@@ -128,10 +128,10 @@ export class Tree {
   resolve(path: string, base: string): string | undefined {
     const real = this.realPath(path);
     if (real === undefined || /\/\.git(?:\/|$)/.test(real)) return undefined;
-    if (isWithin(this.top ?? this.root, real)) return real;
+    if (isInDirectory(this.top ?? this.root, real)) return real;
     const hasLinks = real !== path;
     if (this.top !== undefined || hasLinks) return undefined;
-    return isWithin(base, real) || isDirectory(real) ? real : undefined;
+    return isInDirectory(base, real) || isDirectory(real) ? real : undefined;
   }
 
   /** Like {@link realPath}, but needs no system call for what was listed. */
@@ -174,7 +174,7 @@ export class Tree {
     }
     for (const link of walk.links) this.links.set(this.id(link), readlinkSync(link));
     for (const link of walk.links)
-      if (!this.isToolFile(link) && !isWithin(this.root, realPath(link) ?? "") && !this.#isHidden(link))
+      if (!this.isToolFile(link) && !isInDirectory(this.root, realPath(link) ?? "") && !this.#isHidden(link))
         this.skipped.set(link, {
           ...this.skip(link, "link", [], readlinkSync(link)),
           policy: () => [readlinkSync(link)],

@@ -2,7 +2,7 @@
 import type { Problem } from "@bulrush/convert";
 import { parseAddress } from "@bulrush/ip";
 import { isObject, type JsonObject, type ResourceMetadata, type StringMap } from "@bulrush/model";
-import { type ManifestObject, readObject } from "@bulrush/datastore/manifests";
+import { type ManifestObject, readManifestObject } from "@bulrush/datastore/manifests";
 import { objectAt } from "./object-at.ts";
 import type { Repository, Workload } from "./repository.ts";
 
@@ -152,7 +152,7 @@ export function readWorkload(
     },
     spec: withoutUnreadFields(template["spec"] ?? {}),
   };
-  const { resources, problems } = readObject(
+  const { resources, problems } = readManifestObject(
     {
       // Serializing removes the undefined fields.
       value: JSON.parse(JSON.stringify(pod)),
@@ -196,7 +196,7 @@ function controllerOf({ ownerReferences }: { readonly ownerReferences?: unknown 
  * Returns whether a pod in the workload's namespace belongs to the workload. Uses the pod's owner reference if it has
  * one, and otherwise its name and labels.
  */
-export function isPodOf({ kind, name, selector }: Workload, pod: ResourceMetadata): boolean {
+export function isPodOfWorkload({ kind, name, selector }: Workload, pod: ResourceMetadata): boolean {
   const owner = controllerOf(pod);
   if (owner !== undefined) {
     const parent = owner

@@ -4,14 +4,14 @@ import { peerName, type RecordedFlow } from "@bulrush/proto/flows";
 import type { DraftPolicy } from "./policy-yaml.ts";
 import { remoteEnd, REVIEWS } from "./rules.ts";
 import type { Surroundings } from "./surroundings.ts";
-import type { Term, Workload } from "./workloads.ts";
+import type { Term, DraftWorkload } from "./workloads.ts";
 
 /** The pods to which one drafted policy applies. */
 export interface Subject {
-  readonly workload: Workload;
+  readonly workload: DraftWorkload;
   readonly selector: readonly Term[];
   /** That workload, and the others that the selector cannot exclude. */
-  readonly members: readonly Workload[];
+  readonly members: readonly DraftWorkload[];
   /** Their flows that need a rule. */
   readonly flows: readonly RecordedFlow[];
 }
@@ -19,7 +19,7 @@ export interface Subject {
 /** A label value that may change with the next release. It is only a reason to warn. */
 const RELEASE = /^(?:canary|stable|blue|green|v\d+|.*\d\.\d+\.\d+)$/;
 
-export function flowText({ source, destination, domain, protocol, port }: RecordedFlow): string {
+export function blindFlowText({ source, destination, domain, protocol, port }: RecordedFlow): string {
   return `${peerName(source)} -> ${domain ?? peerName(destination)} ${protocol.toUpperCase()}${port ? ` ${port}` : ""}`;
 }
 
@@ -39,7 +39,7 @@ export function blindSpots(
   const covered = new Set(subjects.flatMap(({ members }) => members));
   const idle = workloads.in(namespace).filter((each) => !covered.has(each) && !workloads.isGone(each));
   const peers = subjects.flatMap(({ flows }) => flows.flatMap((flow) => workloads.of(remoteEnd(flow)) ?? []));
-  const where = (title: string, test: (workload: Workload) => boolean): string[] =>
+  const where = (title: string, test: (workload: DraftWorkload) => boolean): string[] =>
     listed(
       title,
       [...peers, ...covered].filter(test).map((each) => `${each.namespace}/${each.name}`),

@@ -17,7 +17,7 @@ import {
  */
 export const MAX_LISTED = 16;
 
-export interface Block {
+export interface NetworkBlock {
   readonly cidr: Cidr;
   readonly except?: readonly Cidr[];
 }
@@ -27,7 +27,7 @@ export function parseNetworks(texts: Iterable<string>): Cidr[] {
   return [...new Set(texts)].flatMap((text) => parseCidr(text) ?? []);
 }
 
-export function blockContains({ cidr, except = [] }: Block, address: Cidr): boolean {
+export function blockContains({ cidr, except = [] }: NetworkBlock, address: Cidr): boolean {
   return containsCidr(cidr, address) && !except.some((hole) => containsCidr(hole, address));
 }
 
@@ -39,7 +39,7 @@ export function blockContains({ cidr, except = [] }: Block, address: Cidr): bool
  */
 export function nodeSubnets(nodes: readonly Cidr[], pods: readonly Cidr[]): Cidr[] {
   const unsafe = nodes.filter((node) => {
-    if (isHostCidr(node) && node.family === 4 && !isWithin(NOT_PUBLIC, node)) return true;
+    if (isHostCidr(node) && node.family === 4 && !isInNetworks(NOT_PUBLIC, node)) return true;
     // The real subnet may be larger than an assumed one, and a pod may get any of its addresses.
     const reach = isHostCidr(node) ? siteOf(node) : node;
     return pods.some((pod) => containsCidr(reach, pod) || containsCidr(pod, reach));
@@ -55,7 +55,7 @@ export function nodeSubnets(nodes: readonly Cidr[], pods: readonly Cidr[]): Cidr
  *
  * @param used Addresses and networks of nodes and pods. If there are none, the result has every private range.
  */
-export function clusterRanges(used: readonly Cidr[]): Cidr[] {
+export function draftClusterRanges(used: readonly Cidr[]): Cidr[] {
   if (used.length === 0) return [...NOT_PUBLIC];
   const rangeOf = (cidr: Cidr): Cidr =>
     NOT_PUBLIC.find((range) => containsCidr(range, cidr)) ?? maskCidr({ ...cidr, prefixLength: 0 });
@@ -68,20 +68,20 @@ export function clusterRanges(used: readonly Cidr[]): Cidr[] {
  *
  * @param pods Addresses and networks of pods. No widened block reaches into a site that has one.
  */
-export function addressCover(pods: readonly Cidr[]): (addresses: readonly Cidr[]) => Block[] {
+export function addressCover(pods: readonly Cidr[]): (addresses: readonly Cidr[]) => NetworkBlock[] {
   const podSites = outermostCidrs(pods.map(siteOf));
   const internal = outermostCidrs([...NOT_PUBLIC, ...podSites]);
   const widen = (cidrs: readonly Cidr[], enclosing: typeof siteOf): Cidr[] => {
     if (cidrs.length <= MAX_LISTED) return [...cidrs];
     const groups = Map.groupBy(cidrs, (cidr) => formatCidr(enclosing(cidr)));
     return [...groups].flatMap(([network, members]) => {
-      const canWiden = members.length > 1 && !members.some((cidr) => isWithin(podSites, cidr));
+      const canWiden = members.length > 1 && !members.some((cidr) => isInNetworks(podSites, cidr));
       return canWiden ? parseNetworks([network]) : members;
     });
   };
   return (addresses) => {
     const { inside = [], outside = [] } = Object.groupBy(outermostCidrs(addresses), (cidr) =>
-      isWithin(internal, cidr) ? "inside" : "outside",
+      isInNetworks(internal, cidr) ? "inside" : "outside",
     );
     const internalSubnets = widen(inside, subnetOf);
     const internalBlocks = widen(internalSubnets, siteOf).map((cidr) => ({ cidr }));
@@ -100,6 +100,6 @@ function subnetOf(cidr: Cidr): Cidr {
   return maskCidr({ ...cidr, prefixLength: Math.min(cidr.prefixLength, cidr.family === 4 ? 24 : 64) });
 }
 
-export function isWithin(networks: readonly Cidr[], cidr: Cidr): boolean {
+export function isInNetworks(networks: readonly Cidr[], cidr: Cidr): boolean {
   return networks.some((network) => containsCidr(network, cidr));
 }

@@ -1,5 +1,5 @@
 import { localEnd, peerName, type RecordedFlow } from "@bulrush/proto/flows";
-import { flowText } from "./blind-spots.ts";
+import { blindFlowText } from "./blind-spots.ts";
 import type { Surroundings } from "./surroundings.ts";
 import { selectsAnyPod } from "./workloads.ts";
 
@@ -15,11 +15,11 @@ export function flowsToOtherBackends(
   { workloads, services }: Surroundings,
 ): RecordedFlow[] {
   const pods = new Map(usable.map(localEnd).map((pod) => [workloads.of(pod), pod]));
-  const byConnection = Map.groupBy(recorded, flowText);
+  const byConnection = Map.groupBy(recorded, blindFlowText);
   const ingress = usable.filter(({ direction }) => direction === "ingress");
   return ingress.flatMap((flow) => {
     const own = workloads.of(flow.destination);
-    return [...new Set(byConnection.get(flowText(flow))?.map(({ service }) => service?.name ?? ""))]
+    return [...new Set(byConnection.get(blindFlowText(flow))?.map(({ service }) => service?.name ?? ""))]
       .flatMap((name) => services.get(name) ?? [])
       .flatMap(({ terms, backends }) => (own && selectsAnyPod(terms, own) ? backends : []))
       .flatMap((backend) => (backend === own ? [] : (pods.get(backend) ?? [])))

@@ -16,29 +16,29 @@ import { exampleDnsServer, exampleFlow } from "../replay/example-flows.ts";
 import type { Registration } from "../repository/registrations.ts";
 import type { Subject } from "./blind-spots.ts";
 import { parseNetworks } from "./networks.ts";
-import { DNS_PORT, type Resolvers } from "./resolvers.ts";
-import type { Peers, Rule, Traffic } from "./rules.ts";
+import { DNS_PORT, type DraftResolvers } from "./resolvers.ts";
+import type { Peers, DraftRule, DraftTraffic } from "./rules.ts";
 import type { Surroundings } from "./surroundings.ts";
-import { selects, type Term } from "./workloads.ts";
+import { matchesTerms, type Term } from "./workloads.ts";
 
 /** An address that is reserved for documentation, which no real rule names. */
 const EXAMPLE_OUTSIDE_ADDRESS = "203.0.113.254";
 const EXAMPLE_NAMESPACE = "a-future-namespace";
 
 export interface Platform {
-  readonly resolvers: Resolvers;
+  readonly resolvers: DraftResolvers;
   readonly registrations: readonly Registration[];
   /** Returns false for a flow that a policy other than a draft denies. */
   readonly isAllowed: (flow: RecordedFlow) => boolean;
 }
 
 /** A rule without its examples, and one of the subject's pods that needs it. */
-interface Need extends Omit<Rule, "flows"> {
+interface Need extends Omit<DraftRule, "flows"> {
   readonly pod: FlowPeer;
 }
 
 export interface PlatformRules {
-  readonly rules: readonly Rule[];
+  readonly rules: readonly DraftRule[];
   /** Describes the traffic that gets no rule, because other policies deny it. */
   readonly denied: readonly string[];
 }
@@ -50,10 +50,10 @@ export function platformRules(subject: Subject, platform: Platform, cluster: Sur
     ...dnsNeeds(pods, platform.resolvers, cluster),
     ...registeredPortNeeds(pods, platform.registrations, cluster),
   ];
-  const rules: Rule[] = [];
+  const rules: DraftRule[] = [];
   const denied: string[] = [];
   for (const { pod, ...rule } of needs) {
-    const examplesOf = (traffic: Traffic): RecordedFlow[] =>
+    const examplesOf = (traffic: DraftTraffic): RecordedFlow[] =>
       examplePeers(rule.peers).map((peer) => exampleFlow(rule.direction, pod, peer, traffic));
     const allowed = rule.traffic.filter((each) => examplesOf(each).every(platform.isAllowed));
     // A policy that allows DNS only over UDP has forgotten TCP, so a port is kept with both.
@@ -81,7 +81,7 @@ function targetPortsOf({ namespace, service, port }: Registration, { services }:
   return ports.find((each) => each.protocol === "tcp" && each.port === port)?.targets ?? [];
 }
 
-function dnsNeeds(pods: readonly FlowPeer[], { servers, caches }: Resolvers, { nodes }: Surroundings): Need[] {
+function dnsNeeds(pods: readonly FlowPeer[], { servers, caches }: DraftResolvers, { nodes }: Surroundings): Need[] {
   const server = findPod(pods, servers.namespace, servers.terms);
   const pod = server ?? pods[0];
   if (pod === undefined) return [];
@@ -143,7 +143,7 @@ function registeredPortNeeds(
 }
 
 function findPod(pods: readonly FlowPeer[], namespace: string, terms: readonly Term[]): FlowPeer | undefined {
-  return pods.find((pod) => pod.namespace === namespace && selects(terms, pod.labels ?? {}));
+  return pods.find((pod) => pod.namespace === namespace && matchesTerms(terms, pod.labels ?? {}));
 }
 
 function examplePeers(peers: Peers): FlowPeer[] {

@@ -6,9 +6,9 @@ import { formatCompactYaml, type YamlBlock } from "@bulrush/kube/yaml";
 import { CALICO_V3, type Direction, type Resource, sameValue } from "@bulrush/model";
 import { NAMESPACE_NAME_LABEL } from "@bulrush/verdict";
 import { DENY_ALL_ANNOTATION } from "../lint/checks/rules.ts";
-import { DIRECTIONS, listOf } from "../lint/policy-view.ts";
+import { DIRECTIONS, listInField } from "../lint/policy-view.ts";
 import { objectAt } from "../repository/object-at.ts";
-import { API_SERVER, type Peers, REVIEWS, type Rule, type Traffic } from "./rules.ts";
+import { API_SERVER, type Peers, REVIEWS, type DraftRule, type DraftTraffic } from "./rules.ts";
 import type { Term } from "./workloads.ts";
 
 const TYPES = { ingress: "Ingress", egress: "Egress" } as const;
@@ -29,9 +29,9 @@ export interface DraftPolicy {
   readonly selector: readonly Term[];
   /** The directions that the policy denies even if it has no rules for them. */
   readonly isolates: readonly Direction[];
-  readonly rules: readonly Rule[];
+  readonly rules: readonly DraftRule[];
   /** All rules that a first draft would have. They restore the comments of `existing`, which the API server dropped. */
-  readonly known?: readonly Rule[];
+  readonly known?: readonly DraftRule[];
   /** The applied draft to which the rules are added. Its own rules, selector and other fields are kept. */
   readonly existing?: Resource | undefined;
 }
@@ -61,7 +61,7 @@ export function policyYaml(policy: DraftPolicy, namespace: string): string {
   const sections = DIRECTIONS.flatMap((direction) => sectionOf(policy, direction, namespace, block) ?? []);
   const peerLists = sections
     .flatMap(({ specs }) => specs)
-    .flatMap((spec) => [listOf(spec, "from"), listOf(spec, "to")]);
+    .flatMap((spec) => [listInField(spec, "from"), listInField(spec, "to")]);
   for (const list of peerLists) {
     if (list.length > 1) block(list);
   }
@@ -93,14 +93,14 @@ function sectionOf(
   const specsOf = kind === "calico" ? calicoRules : kubernetesRules;
   const knownRules = known.filter((rule) => rule.direction === direction);
   const newRules = rules.filter((rule) => rule.direction === direction);
-  const oldSpecs = listOf(existing?.spec, direction).map((spec) => {
+  const oldSpecs = listInField(existing?.spec, direction).map((spec) => {
     const equalRule = knownRules.find((rule) => specsOf(rule, namespace).some((each) => sameValue(each, spec)));
     return block(spec, commentsOf(equalRule));
   });
   const newSpecs = newRules.flatMap((rule) =>
     specsOf(rule, namespace).map((spec, i) => block(spec, i === 0 ? commentsOf(rule) : {})),
   );
-  const existingTypes = listOf(existing?.spec, TYPES_FIELD[kind]);
+  const existingTypes = listInField(existing?.spec, TYPES_FIELD[kind]);
   const isIsolated = existing ? existingTypes.includes(TYPES[direction]) : isolates.includes(direction);
   if (!isIsolated && newSpecs.length === 0) return undefined;
   return { direction, specs: [...oldSpecs, ...newSpecs] };
@@ -118,13 +118,13 @@ function annotationsOf(existing: Resource | undefined, sections: readonly Sectio
   return annotations.length > 0 ? Object.fromEntries(annotations) : undefined;
 }
 
-function commentsOf(rule: Rule | undefined): YamlBlock {
+function commentsOf(rule: DraftRule | undefined): YamlBlock {
   if (rule === undefined) return {};
   const beside = printable(`${rule.direction === "ingress" ? "From" : "To"} ${rule.comment}`);
   return { before: rule.reviews.map((key) => `Review: ${REVIEWS[key]}.`), beside };
 }
 
-function kubernetesRules({ peers, traffic, direction }: Rule, ownNamespace: string): object[] {
+function kubernetesRules({ peers, traffic, direction }: DraftRule, ownNamespace: string): object[] {
   const ports = traffic.map(({ protocol, port, endPort }) => ({
     protocol: protocol.toUpperCase(),
     port,
@@ -163,10 +163,10 @@ function labelSelector(terms: readonly Term[]): object {
 }
 
 /** A Calico rule has one protocol and ICMP type, and its `notNets` apply to all of its `nets`. */
-function calicoRules({ peers, traffic, direction }: Rule, ownNamespace: string): object[] {
+function calicoRules({ peers, traffic, direction }: DraftRule, ownNamespace: string): object[] {
   const groups = Map.groupBy(traffic, ({ protocol, icmpType }) => `${protocol} ${icmpType}`);
   return [...groups.values()].flatMap((group) => {
-    const { protocol: name, icmpType: type } = group[0] as Traffic;
+    const { protocol: name, icmpType: type } = group[0] as DraftTraffic;
     const protocol = CALICO_PROTOCOLS.find((known) => known.toLowerCase() === name) ?? Number(name);
     const ports = group.flatMap(({ port, endPort }) => (endPort === undefined ? (port ?? []) : `${port}:${endPort}`));
     const common = { action: "Allow", protocol, ...(type !== undefined && { icmp: { type } }) };

@@ -7,7 +7,7 @@ import type { RecordedFlow } from "@bulrush/proto/flows";
 import { CLUSTER_DNS } from "../peers/cluster-dns.ts";
 import { isLookup } from "./rules.ts";
 import { isLookupAtNode, type KnownState, type Service, type Surroundings } from "./surroundings.ts";
-import { selects, type Term, termsOf } from "./workloads.ts";
+import { matchesTerms, type Term, termsOf } from "./workloads.ts";
 
 export const DNS_PORT = 53;
 /** The namespaces in which distributions run cluster DNS. No tenant can create a Service there. */
@@ -23,7 +23,7 @@ export interface DnsServers {
   readonly ports: readonly number[];
 }
 
-export interface Resolvers {
+export interface DraftResolvers {
   readonly servers: DnsServers;
   /** The addresses that a cache has on every node. */
   readonly caches: readonly string[];
@@ -42,7 +42,11 @@ const CONVENTIONAL: DnsServers = {
 const DNS_SERVICES: readonly string[] = [CONVENTIONAL.service, "openshift-dns/dns-default"];
 
 /** @param flows The recorded flows that can be trusted. */
-export function findResolvers(state: KnownState, flows: readonly RecordedFlow[], cluster: Surroundings): Resolvers {
+export function findResolvers(
+  state: KnownState,
+  flows: readonly RecordedFlow[],
+  cluster: Surroundings,
+): DraftResolvers {
   const lookups = flows.filter((flow) => flow.direction === "egress" && flow.answered > 0 && isLookup(flow));
   const servers = statedServers(cluster) ?? recordedServers(lookups, cluster);
   const statedCaches = state.resources
@@ -67,7 +71,7 @@ function statedServers({ services }: Surroundings): DnsServers | undefined {
 
 function recordedServers(lookups: readonly RecordedFlow[], { services }: Surroundings): DnsServers | undefined {
   const isConventional = ({ destination }: RecordedFlow): boolean =>
-    destination.namespace === CONVENTIONAL.namespace && selects(CONVENTIONAL.terms, destination.labels ?? {});
+    destination.namespace === CONVENTIONAL.namespace && matchesTerms(CONVENTIONAL.terms, destination.labels ?? {});
   if (lookups.some(isConventional)) return CONVENTIONAL;
   // A server in the client's own namespace belongs to the application.
   const acrossNamespaces = lookups.filter(({ source, destination }) => source.namespace !== destination.namespace);

@@ -8,9 +8,9 @@ import { formatCidr, isHostCidr } from "@bulrush/ip";
 import type { Direction } from "@bulrush/model";
 import { type FlowPeer, networkOf, peerName, type RecordedFlow } from "@bulrush/proto/flows";
 import { isDomainName } from "@bulrush/verdict";
-import { type Block, blockContains, isWithin, MAX_LISTED, parseNetworks } from "./networks.ts";
+import { type NetworkBlock, blockContains, isInNetworks, MAX_LISTED, parseNetworks } from "./networks.ts";
 import { isLinkLocal, isLookupAtNode, type Surroundings } from "./surroundings.ts";
-import { isStableTerm, selects, type Term, termsOf } from "./workloads.ts";
+import { isStableTerm, matchesTerms, type Term, termsOf } from "./workloads.ts";
 
 export const API_SERVER = "default/kubernetes";
 /** Servers usually choose their data ports above this one, and few have a fixed port there. */
@@ -32,12 +32,12 @@ export const REVIEWS = {
   addresses: "no domain name was recorded. If the addresses can change, restart the client and draft again",
 } as const;
 
-const DNS: readonly Traffic[] = [
+const DNS: readonly DraftTraffic[] = [
   { protocol: "udp", port: 53 },
   { protocol: "tcp", port: 53 },
 ];
 
-export interface Traffic {
+export interface DraftTraffic {
   readonly protocol: string;
   readonly port?: number | undefined;
   readonly endPort?: number | undefined;
@@ -49,13 +49,13 @@ export type Peers =
   | { readonly anyone: true }
   | { readonly anyPod: true }
   | { readonly namespace: string; readonly selectors: readonly (readonly Term[])[] }
-  | { readonly blocks: readonly Block[] }
+  | { readonly blocks: readonly NetworkBlock[] }
   | { readonly name: string };
 
-export interface Rule {
+export interface DraftRule {
   readonly direction: Direction;
   readonly peers: Peers;
-  readonly traffic: readonly Traffic[];
+  readonly traffic: readonly DraftTraffic[];
   /** Names the peers. */
   readonly comment: string;
   readonly reviews: readonly (keyof typeof REVIEWS)[];
@@ -63,11 +63,11 @@ export interface Rule {
   readonly flows: readonly RecordedFlow[];
 }
 
-type RulePeers = Pick<Rule, "peers" | "comment" | "reviews">;
+type RulePeers = Pick<DraftRule, "peers" | "comment" | "reviews">;
 type Review = keyof typeof REVIEWS;
 
 /** A rule that can take over the flows of a redundant one. */
-interface MergedRule extends Rule {
+interface MergedRule extends DraftRule {
   readonly flows: RecordedFlow[];
 }
 
@@ -92,10 +92,10 @@ export function nameOf(flow: RecordedFlow, { services }: Surroundings): string |
  *
  * @param hasNames Whether the policy's kind can name its peers.
  */
-export function rulesFor(flows: readonly RecordedFlow[], cluster: Surroundings, hasNames: boolean): Rule[] {
+export function rulesFor(flows: readonly RecordedFlow[], cluster: Surroundings, hasNames: boolean): DraftRule[] {
   const nameFor: NameLookup = (flow) => (hasNames ? nameOf(flow, cluster) : undefined);
   const groups = Map.groupBy(flows, (flow) => groupKeyOf(flow, nameFor(flow), cluster));
-  const groupRules = [...groups.values()].map((group): Rule => {
+  const groupRules = [...groups.values()].map((group): DraftRule => {
     const flow = group[0] as RecordedFlow;
     const peers = peersOf(group, nameFor(flow), cluster);
     return { ...peers, direction: flow.direction, traffic: trafficOf(flow), flows: group };
@@ -125,7 +125,7 @@ function peersOf(flows: readonly RecordedFlow[], name: string | undefined, clust
 }
 
 /** Drops, in order, each rule whose flows the remaining rules all allow, and adds its flows to those rules. */
-function dropRedundantRules(rules: readonly MergedRule[], nameFor: NameLookup): Rule[] {
+function dropRedundantRules(rules: readonly MergedRule[], nameFor: NameLookup): DraftRule[] {
   const kept = new Set(rules);
   for (const rule of rules) {
     const coveringRules = rule.flows.map((flow) =>
@@ -143,7 +143,7 @@ export function isLookup({ port, service }: RecordedFlow): boolean {
   return (service?.port ?? port) === 53;
 }
 
-function trafficOf({ protocol, port, icmp }: RecordedFlow): readonly Traffic[] {
+function trafficOf({ protocol, port, icmp }: RecordedFlow): readonly DraftTraffic[] {
   // A resolver repeats a query over TCP when the answer is large.
   const isDns = DNS.some((dns) => dns.protocol === protocol && dns.port === port);
   return isDns ? DNS : [{ protocol, port, icmpType: icmp?.type }];
@@ -183,7 +183,7 @@ function podPeers(flows: readonly RecordedFlow[], { workloads, services }: Surro
   const canUseServiceSelector =
     terms.length > 0 &&
     terms.every(isStableTerm) &&
-    flows.every((each) => selects(terms, each.destination.labels ?? {}));
+    flows.every((each) => matchesTerms(terms, each.destination.labels ?? {}));
   const selectors = canUseServiceSelector ? [terms] : distinct(all.map((each) => workloads.selector(each)));
   const comment = formatList(all.map(({ name }) => `${namespace}/${name}`));
   return { peers: { namespace, selectors }, comment, reviews: [] };
@@ -196,7 +196,7 @@ function addressPeers(flows: readonly RecordedFlow[], cluster: Surroundings): Ru
   const { comment, others = [], review } = relatedAddresses(flow, observed, cluster);
   const addresses = parseNetworks([...observed, ...others]).filter(({ family }) => family === flow.ipVersion);
   const blocks = cluster.cover(addresses);
-  const isWide = blocks.some(({ cidr }) => !isHostCidr(cidr) && !isWithin(cluster.nodes.subnets, cidr));
+  const isWide = blocks.some(({ cidr }) => !isHostCidr(cidr) && !isInNetworks(cluster.nodes.subnets, cidr));
   const reviews: Review[] = review ? [review] : [];
   if (isWide) reviews.push("wide");
   return { peers: { blocks }, comment, reviews };
@@ -221,7 +221,7 @@ function relatedAddresses(
       comment: "nodes and host-network pods",
       others: [...(isOwn ? nodes.own : nodes.all), ...subnets],
     };
-    const isInNodeSubnets = parseNetworks(observed).every((cidr) => isWithin(nodes.subnets, cidr));
+    const isInNodeSubnets = parseNetworks(observed).every((cidr) => isInNetworks(nodes.subnets, cidr));
     if (!isInNodeSubnets) return { ...related, review: "nodes" };
     return nodes.hasPrefixes ? related : { ...related, review: "subnet" };
   }
@@ -239,7 +239,7 @@ function relatedAddresses(
 }
 
 /** Merges rules that have the same peers. */
-function merge(rules: readonly Rule[]): MergedRule {
+function merge(rules: readonly DraftRule[]): MergedRule {
   const reviews = rules.flatMap((rule) => rule.reviews);
   const flows = rules.flatMap((rule) => rule.flows);
   const frequent = new Set(flows.filter(({ count }) => count > 2).map(({ port }) => port));
@@ -252,7 +252,7 @@ function merge(rules: readonly Rule[]): MergedRule {
   }
   const names = formatList(distinct(rules.map(({ comment }) => comment)));
   const comment = flows.every(isLookup) ? `${names} (DNS)` : names;
-  return { ...(rules[0] as Rule), traffic, comment, reviews: distinct(reviews), flows };
+  return { ...(rules[0] as DraftRule), traffic, comment, reviews: distinct(reviews), flows };
 }
 
 /**
@@ -262,9 +262,9 @@ function merge(rules: readonly Rule[]): MergedRule {
  */
 function summarizePorts(
   protocol: string,
-  traffic: readonly Traffic[],
+  traffic: readonly DraftTraffic[],
   frequentPorts: ReadonlySet<number | undefined>,
-): { readonly traffic: readonly Traffic[]; readonly review?: Review } {
+): { readonly traffic: readonly DraftTraffic[]; readonly review?: Review } {
   const unprivileged = traffic.flatMap(({ port = 0 }) => (port > 1023 ? port : []));
   const rare =
     unprivileged.length > MAX_LISTED ? unprivileged : unprivileged.filter((port) => !frequentPorts.has(port));
@@ -286,7 +286,7 @@ function summarizePorts(
  * Returns whether a rule allows a flow and will continue to. A rule that lists addresses does not count for a pod or
  * for a peer with a `name`, because their addresses change.
  */
-export function allows({ direction, peers, traffic }: Rule, flow: RecordedFlow, name?: string): boolean {
+export function allows({ direction, peers, traffic }: DraftRule, flow: RecordedFlow, name?: string): boolean {
   const { namespace, labels = {} } = remoteEnd(flow);
   const used = flow.port ?? 0;
   const hasTraffic = traffic.some(
@@ -298,7 +298,7 @@ export function allows({ direction, peers, traffic }: Rule, flow: RecordedFlow, 
   if ("anyPod" in peers) return namespace !== undefined;
   if ("name" in peers) return peers.name === name;
   if ("namespace" in peers)
-    return peers.namespace === namespace && peers.selectors.some((terms) => selects(terms, labels));
+    return peers.namespace === namespace && peers.selectors.some((terms) => matchesTerms(terms, labels));
   if (namespace !== undefined || name !== undefined) return false;
   return parseNetworks([networkOf(remoteEnd(flow))]).some((cidr) =>
     peers.blocks.some((block) => blockContains(block, cidr)),

@@ -11,14 +11,14 @@ import { realTraffic, replayChange } from "../replay/change-replay.ts";
 import { withKnownDomains } from "../replay/known-domains.ts";
 import type { Registration } from "../repository/registrations.ts";
 import type { Replayer } from "../replay/replayer.ts";
-import { blindSpots, flowText, listed, type Subject } from "./blind-spots.ts";
+import { blindSpots, blindFlowText, listed, type Subject } from "./blind-spots.ts";
 import { EarlierDraft } from "./earlier-draft.ts";
 import { flowsToOtherBackends } from "./other-backends.ts";
 import { withFreeNames } from "./policy-names.ts";
 import { type DraftPolicy, policyYaml } from "./policy-yaml.ts";
 import { platformRules, unresolvedRegistrations } from "./platform-rules.ts";
 import { findResolvers } from "./resolvers.ts";
-import { allows, nameOf, remoteEnd, type Rule, rulesFor } from "./rules.ts";
+import { allows, nameOf, remoteEnd, type DraftRule, rulesFor } from "./rules.ts";
 import { type KnownState, type Surroundings, surroundingsOf } from "./surroundings.ts";
 import { selectsAnyPod } from "./workloads.ts";
 
@@ -104,7 +104,7 @@ export function suggestPolicies(input: SuggestInput): Draft {
 
   const { problems, broken, uncertain } = checkDraft(yaml, input);
   // A rule that allows one node allows all nodes, so messages do not tell them apart.
-  const textOf = (flow: RecordedFlow): string => flowText(flow).replace(/^node:\S+/, "a node");
+  const textOf = (flow: RecordedFlow): string => blindFlowText(flow).replace(/^node:\S+/, "a node");
   const drafted = new Set(usable.map(textOf));
   const omitted = (reason: keyof typeof OMISSIONS, more: readonly RecordedFlow[] = []): string[] => {
     const omittedFlows = [...(byOmission.get(reason) ?? []), ...more];
@@ -123,7 +123,7 @@ export function suggestPolicies(input: SuggestInput): Draft {
       ...omitted("denied"),
       ...listed(
         "No rule for addresses that a drafted domain name covers. Add one if a client dials the address itself",
-        input.kind === "kubernetes" ? [] : withInferredDomain.map(flowText),
+        input.kind === "kubernetes" ? [] : withInferredDomain.map(blindFlowText),
       ),
     ],
     warnings: [
@@ -138,7 +138,7 @@ export function suggestPolicies(input: SuggestInput): Draft {
       ),
       ...listed(
         'Whether the existing rules allow peers that you may not read is unknown, and a new rule could widen them. Check with "bulrushctl flows --verdict deny"',
-        undecided.map(flowText),
+        undecided.map(blindFlowText),
       ),
       ...listed("Other policies deny traffic that Kubernetes needs, so it gets no rule. Review them for", deniedNeeds),
       ...listed(
@@ -182,7 +182,7 @@ function checkDraft(yaml: string, { state, flows }: SuggestInput): DraftCheck {
   const errors = [...parsed.problems, ...converted.problems].filter(({ severity }) => severity === "error");
   return {
     problems: errors.map(formatProblem),
-    broken: broken.map(({ flow }) => flowText(flow)),
+    broken: broken.map(({ flow }) => blindFlowText(flow)),
     uncertain: [...unknown, ...mayBreak].map(({ flow }) => flow),
   };
 }
@@ -250,7 +250,7 @@ function subjectsOf(namespace: string, flows: readonly RecordedFlow[], { workloa
  */
 function policiesOf(
   subject: Subject,
-  required: readonly Rule[],
+  required: readonly DraftRule[],
   { kind }: SuggestInput,
   cluster: Surroundings,
   earlier: EarlierDraft,
@@ -272,9 +272,9 @@ function policiesOf(
   const withRules = (
     policy: DraftPolicy,
     policyFlows: readonly RecordedFlow[] = [],
-    fixed: readonly Rule[] = [],
+    fixed: readonly DraftRule[] = [],
   ): DraftPolicy => {
-    const draft = (from: readonly RecordedFlow[]): Rule[] => rulesFor(from, cluster, policy.kind === "calico");
+    const draft = (from: readonly RecordedFlow[]): DraftRule[] => rulesFor(from, cluster, policy.kind === "calico");
     const known = draft(policyFlows);
     const missing = known.flatMap((rule) =>
       flowsOfListedNodes(rule).some(isMissing) ? rule.flows : rule.flows.filter(isMissing),
@@ -297,7 +297,7 @@ function policiesOf(
 }
 
 /** Returns a flow for each address in a rule that has to list the nodes, so that an applied draft gets the new ones. */
-function flowsOfListedNodes({ peers, flows, reviews }: Rule): RecordedFlow[] {
+function flowsOfListedNodes({ peers, flows, reviews }: DraftRule): RecordedFlow[] {
   const flow = flows.find((each) => remoteEnd(each).kind === "node");
   if (flow === undefined || !("blocks" in peers) || !reviews.includes("nodes")) return [];
   const role = flow.direction === "egress" ? "destination" : "source";

@@ -12,11 +12,11 @@ import {
   type WorkloadEndpoint,
 } from "@bulrush/model";
 import type { FlowPeer, RecordedFlow } from "@bulrush/proto/flows";
-import { listOf } from "../lint/policy-view.ts";
+import { listInField } from "../lint/policy-view.ts";
 import { objectAt } from "../repository/object-at.ts";
 import type { RepositoryResource } from "../repository/repository.ts";
-import { addressCover, type Block, clusterRanges, nodeSubnets, parseNetworks } from "./networks.ts";
-import { selects, selectsAnyPod, type Term, termsOf, type Workload, Workloads } from "./workloads.ts";
+import { addressCover, type NetworkBlock, draftClusterRanges, nodeSubnets, parseNetworks } from "./networks.ts";
+import { matchesTerms, selectsAnyPod, type Term, termsOf, type DraftWorkload, Workloads } from "./workloads.ts";
 
 export interface KnownState {
   /** The resources that could be read, with a stand-in Pod for each controller. */
@@ -40,7 +40,7 @@ type PodPorts = Pick<FlowPeer, "namespace" | "labels" | "ports">;
 
 export interface Service {
   readonly terms: readonly Term[];
-  readonly backends: readonly Workload[];
+  readonly backends: readonly DraftWorkload[];
   readonly ports: readonly ServicePort[];
   /** The addresses in its EndpointSlices. */
   readonly endpoints: readonly string[];
@@ -61,12 +61,12 @@ export interface Surroundings {
     readonly all: ReadonlySet<string>;
     /** See {@link nodeSubnets}. */
     readonly subnets: readonly Cidr[];
-    /** See {@link clusterRanges}. */
+    /** See {@link draftClusterRanges}. */
     readonly ranges: readonly Cidr[];
     /** Whether every Node states the size of its subnet. */
     readonly hasPrefixes: boolean;
   };
-  readonly cover: (addresses: readonly Cidr[]) => Block[];
+  readonly cover: (addresses: readonly Cidr[]) => NetworkBlock[];
 }
 
 export function surroundingsOf({ resources, updates }: KnownState, flows: readonly RecordedFlow[]): Surroundings {
@@ -87,14 +87,14 @@ export function surroundingsOf({ resources, updates }: KnownState, flows: readon
   const slices = Map.groupBy(ofKind("EndpointSlice"), serviceOfSlice);
   const podsByNamespace = Map.groupBy([...ofKind("Pod").map(podPortsOf), ...peers], ({ namespace }) => namespace);
   const services = selectors.map(({ namespace, name, spec, terms }): [string, Service] => {
-    const endpoints = slices.get(`${namespace}/${name}`)?.flatMap((slice) => listOf(slice, "endpoints")) ?? [];
+    const endpoints = slices.get(`${namespace}/${name}`)?.flatMap((slice) => listInField(slice, "endpoints")) ?? [];
     const { type, externalTrafficPolicy } = objectAt(spec);
     const service = {
       terms,
       backends: workloads.in(namespace).filter((each) => terms.length > 0 && each.exists && selectsAnyPod(terms, each)),
       ports: servicePortsOf(spec, terms, podsByNamespace.get(namespace)),
-      endpoints: endpoints.filter(isObject).flatMap((endpoint) => listOf(endpoint, "addresses").map(String)),
-      isExposed: type === "NodePort" || type === "LoadBalancer" || listOf(spec, "externalIPs").length > 0,
+      endpoints: endpoints.filter(isObject).flatMap((endpoint) => listInField(endpoint, "addresses").map(String)),
+      isExposed: type === "NodePort" || type === "LoadBalancer" || listInField(spec, "externalIPs").length > 0,
       isLocal: externalTrafficPolicy === "Local",
     };
     return [`${namespace}/${name}`, service];
@@ -105,7 +105,7 @@ export function surroundingsOf({ resources, updates }: KnownState, flows: readon
   const podNetworks = parseNetworks([
     ...["workload", "unknown"].flatMap(addressesOf),
     ...endpoints.flatMap(({ ipv4_nets, ipv6_nets }) => [...ipv4_nets, ...ipv6_nets]),
-    ...nodes.flatMap(({ status }) => listOf(status, "podCIDRs").map(String)),
+    ...nodes.flatMap(({ status }) => listInField(status, "podCIDRs").map(String)),
     ...ofKind("IPPool").map(({ spec }) => String(objectAt(spec)["cidr"])),
   ]);
   return {
@@ -130,15 +130,15 @@ function describeNodes(
     own: new Set(addresses.flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6])),
     all: new Set([...recordedAddresses, ...nodes.flatMap(allNodeAddresses)]),
     subnets: nodeSubnets(networks, podNetworks),
-    ranges: clusterRanges(nodes.length === 0 ? [] : [...networks, ...podNetworks]),
+    ranges: draftClusterRanges(nodes.length === 0 ? [] : [...networks, ...podNetworks]),
     hasPrefixes: !networks.some(isHostCidr),
   };
 }
 
 function podPortsOf({ metadata, spec }: Resource): PodPorts {
-  const containers = [...listOf(spec, "containers"), ...listOf(spec, "initContainers")];
+  const containers = [...listInField(spec, "containers"), ...listInField(spec, "initContainers")];
   const ports = containers
-    .flatMap((container) => listOf(container, "ports"))
+    .flatMap((container) => listInField(container, "ports"))
     .filter(isObject)
     .map(({ name, protocol = "TCP", containerPort }) => ({
       name: String(name),
@@ -151,11 +151,13 @@ function podPortsOf({ metadata, spec }: Resource): PodPorts {
 /** @param pods The pods of the Service's namespace, which give the numbers of named target ports. */
 function servicePortsOf(spec: unknown, terms: readonly Term[], pods: readonly PodPorts[] = []): ServicePort[] {
   const numbersOf = (name: string): number[] => {
-    const backendPorts = pods.filter(({ labels = {} }) => selects(terms, labels)).flatMap(({ ports = [] }) => ports);
+    const backendPorts = pods
+      .filter(({ labels = {} }) => matchesTerms(terms, labels))
+      .flatMap(({ ports = [] }) => ports);
     const numbers = backendPorts.filter((each) => each.name === name).map(({ port }) => port);
     return [...new Set(numbers)].sort((a, b) => a - b);
   };
-  return listOf(spec, "ports")
+  return listInField(spec, "ports")
     .filter(isObject)
     .map(({ protocol = "TCP", port, targetPort }) => {
       const target = targetPort || port;

@@ -7,7 +7,7 @@ import { isFinishedPod } from "@bulrush/convert";
 import { type PodResource, sameValue, type StringMap } from "@bulrush/model";
 import { type FlowPeer, isIdentityLabel, isStableLabel, SERIAL } from "@bulrush/proto/flows";
 import { podOwner } from "@bulrush/verdict";
-import { listOf } from "../lint/policy-view.ts";
+import { listInField } from "../lint/policy-view.ts";
 import { objectAt } from "../repository/object-at.ts";
 import type { RepositoryResource } from "../repository/repository.ts";
 import { conventionalLabels, findSeries, isJob, JOB_LABELS, type NamedPod } from "./series.ts";
@@ -27,7 +27,7 @@ export interface Term {
   readonly isNegated?: true;
 }
 
-export interface Workload {
+export interface DraftWorkload {
   readonly namespace: string;
   readonly name: string;
   /** The controller's kind, or "Workload" if it is not known. */
@@ -62,15 +62,15 @@ export interface ServiceSelector {
   readonly isCalled: boolean;
 }
 
-export function selects(terms: readonly Term[], labels: StringMap): boolean {
+export function matchesTerms(terms: readonly Term[], labels: StringMap): boolean {
   return terms.every(({ key, values, isNegated = false }) => {
     const isPresent = Object.hasOwn(labels, key) && (values?.includes(labels[key] ?? "") ?? true);
     return isPresent !== isNegated;
   });
 }
 
-export function selectsAnyPod(terms: readonly Term[], { pods }: Workload): boolean {
-  return pods.values().some((labels) => selects(terms, labels));
+export function selectsAnyPod(terms: readonly Term[], { pods }: DraftWorkload): boolean {
+  return pods.values().some((labels) => matchesTerms(terms, labels));
 }
 
 export function termsOf(labels: readonly (readonly [string, string])[] = []): Term[] {
@@ -78,9 +78,9 @@ export function termsOf(labels: readonly (readonly [string, string])[] = []): Te
 }
 
 export class Workloads {
-  readonly #byNamespace = new Map<string, Workload[]>();
-  readonly #ofPeer = new Map<FlowPeer, Workload>();
-  readonly #selectors = new Map<Workload, readonly Term[]>();
+  readonly #byNamespace = new Map<string, DraftWorkload[]>();
+  readonly #ofPeer = new Map<FlowPeer, DraftWorkload>();
+  readonly #selectors = new Map<DraftWorkload, readonly Term[]>();
 
   readonly #services: ReadonlyMap<string, readonly ServiceSelector[]>;
 
@@ -119,17 +119,17 @@ export class Workloads {
     }
     const series = findSeries(observedPods.filter((pod) => this.#find(pod, pod) === undefined));
     for (const pod of observedPods) this.#add(pod, series.get(pod) ?? pod);
-    const order = ({ name, exists, identity }: Workload): string => JSON.stringify([!exists, name, identity]);
+    const order = ({ name, exists, identity }: DraftWorkload): string => JSON.stringify([!exists, name, identity]);
     for (const all of this.#byNamespace.values()) all.sort((a, b) => compareStrings(order(a), order(b)));
   }
 
   /** Returns the workload of a peer that was passed to the constructor, if it is a pod. */
-  of(peer: FlowPeer): Workload | undefined {
+  of(peer: FlowPeer): DraftWorkload | undefined {
     return this.#ofPeer.get(peer);
   }
 
   /** Returns the workloads of a namespace by name, those that exist first. */
-  in(namespace: string): readonly Workload[] {
+  in(namespace: string): readonly DraftWorkload[] {
     return this.#byNamespace.get(namespace) ?? [];
   }
 
@@ -137,7 +137,7 @@ export class Workloads {
    * Returns whether only the record has a workload, although the pods of its namespace could be read. A Job, such as a
    * Helm hook, is deleted after each run, so it is not gone if its next run can be selected.
    */
-  isGone(workload: Workload): boolean {
+  isGone(workload: DraftWorkload): boolean {
     const { exists, namespace, identity } = workload;
     if (exists) return false;
     const isNamespaceReadable = this.in(namespace)[0]?.exists === true;
@@ -147,7 +147,7 @@ export class Workloads {
   }
 
   /** Returns the workload's identity, and terms that exclude the other workloads as far as their labels allow. */
-  selector(workload: Workload): readonly Term[] {
+  selector(workload: DraftWorkload): readonly Term[] {
     const known = this.#selectors.get(workload);
     if (known !== undefined) return known;
     const terms = workload.identity.length > 0 ? [...workload.identity] : identifyingTerms(workload);
@@ -168,7 +168,7 @@ export class Workloads {
   #lasting(own: readonly Term[], namespace: string, labels: StringMap): Term[] {
     const stable = own.filter(isStableTerm);
     // A Service that names the application states which labels its next version must have.
-    const services = this.#services.get(namespace)?.filter(({ terms }) => selects(terms, labels)) ?? [];
+    const services = this.#services.get(namespace)?.filter(({ terms }) => matchesTerms(terms, labels)) ?? [];
     const used = new Set(services.flatMap(({ terms }) => terms.map(({ key }) => key)));
     const selectsByAppName = stable.some(({ key }) => used.has(key) && APP_NAME_LABEL.test(key));
     if (!selectsByAppName) return stable;
@@ -176,7 +176,7 @@ export class Workloads {
   }
 
   /** Returns whether two workloads have one identity and serve the same clients, as a canary and its original do. */
-  #areVersions(a: Workload, b: Workload): boolean {
+  #areVersions(a: DraftWorkload, b: DraftWorkload): boolean {
     const isShared = ({ terms, isCalled }: ServiceSelector): boolean =>
       isCalled && [a, b].every((each) => selectsAnyPod(terms, each) && !runsJobs(each));
     // Pods without a known controller, such as an operator's, may differ in their roles and not in their versions.
@@ -200,12 +200,12 @@ export class Workloads {
     if (peer !== undefined) this.#ofPeer.set(peer, workload);
   }
 
-  #find({ namespace, labels }: NamedPod, shared: NamedPod): Workload | undefined {
+  #find({ namespace, labels }: NamedPod, shared: NamedPod): DraftWorkload | undefined {
     // A Deployment and a CronJob can have the same name.
     const sameName = this.in(namespace).find(({ name, exists, identity, kind }) => {
       if (name !== shared.name) return false;
       if (!exists) return sameValue(identity, identityOf(shared));
-      return selects(identity, labels) && (kind === "Workload" || kind.endsWith("Job") === isJob(labels));
+      return matchesTerms(identity, labels) && (kind === "Workload" || kind.endsWith("Job") === isJob(labels));
     });
     if (sameName !== undefined || !isJob(labels)) return sameName;
     // A Job from "kubectl create job --from=cronjob/NAME" has a name of its own.
@@ -217,7 +217,7 @@ export class Workloads {
     );
   }
 
-  #create(fields: Omit<Workload, "pods">, labels: StringMap): Workload {
+  #create(fields: Omit<DraftWorkload, "pods">, labels: StringMap): DraftWorkload {
     const workload = { ...fields, pods: new Map([[JSON.stringify(labels), labels]]) };
     getOrInsert(this.#byNamespace, fields.namespace, () => []).push(workload);
     return workload;
@@ -228,7 +228,7 @@ export function isStableTerm({ key, isNegated }: Term): boolean {
   return isNegated === true || isStableLabel(key);
 }
 
-function runsJobs({ pods }: Workload): boolean {
+function runsJobs({ pods }: DraftWorkload): boolean {
   return pods.values().every(isJob);
 }
 
@@ -252,7 +252,7 @@ function authoredLabels(labels: StringMap): [string, string][] {
 
 function expressionTerm(expression: unknown): Term {
   const { key, operator } = objectAt(expression);
-  const values = listOf(objectAt(expression), "values").map(String);
+  const values = listInField(objectAt(expression), "values").map(String);
   return {
     key: String(key),
     ...(values.length > 0 && { values }),
@@ -262,9 +262,9 @@ function expressionTerm(expression: unknown): Term {
 
 /** Returns a term that selects `workload` but not `other`: one of its own candidates, or else a negated one of `other`. */
 function separatingTerm(
-  workload: Workload,
-  other: Workload,
-  candidatesOf: (each: Workload) => Term[],
+  workload: DraftWorkload,
+  other: DraftWorkload,
+  candidatesOf: (each: DraftWorkload) => Term[],
 ): Term | undefined {
   const own = candidatesOf(workload).find((term) => !selectsAnyPod([term], other));
   if (own !== undefined) return own;
@@ -276,22 +276,22 @@ function separatingTerm(
 }
 
 /** Returns the terms that a workload's controller or a convention guarantees for its next pods too. */
-function identifyingTerms(workload: Workload): Term[] {
+function identifyingTerms(workload: DraftWorkload): Term[] {
   const conventional = commonTerms(workload).filter(({ key }) => isIdentityLabel(key));
   const job = jobTermOf(workload);
   return [...workload.identity, ...(workload.declared ?? []), ...conventional, ...(job ? [job] : [])];
 }
 
-function jobTermOf(workload: Workload): Term | undefined {
+function jobTermOf(workload: DraftWorkload): Term | undefined {
   return JOB_LABELS.map((key) => ({ key })).find((term) => selectsEveryPod(term, workload));
 }
 
 /** Returns a term for each label that the author gave to all known pods of a workload. */
-function commonTerms(workload: Workload): Term[] {
+function commonTerms(workload: DraftWorkload): Term[] {
   const [labels = {}] = workload.pods.values();
   return termsOf(authoredLabels(labels)).filter((term) => selectsEveryPod(term, workload));
 }
 
-function selectsEveryPod(term: Term, { pods }: Workload): boolean {
-  return pods.values().every((labels) => selects([term], labels));
+function selectsEveryPod(term: Term, { pods }: DraftWorkload): boolean {
+  return pods.values().every((labels) => matchesTerms([term], labels));
 }

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Update } from "@bulrush/model";
 import { kv, node, renderFor, resource } from "../testing/resources.ts";
-import type { Rendered } from "./render.ts";
+import type { BirdConfig } from "./render.ts";
 
 const ROUTER = resource("BGPPeer", "router", { peerIP: "192.0.2.254", asNumber: 65_000 });
-const advertised = ({ text = "" }: Rendered) =>
+const advertised = ({ text = "" }: BirdConfig) =>
   text.match(/[\d.]+\/\d+(?= blackhole)/g)?.filter((net) => net.includes(".")) ?? [];
 
 test("advertises a Service address that a Node claims, but not a router's", () => {

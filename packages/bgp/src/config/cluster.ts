@@ -69,13 +69,13 @@ export interface HostNetwork {
 }
 
 /** The inputs that come from the host instead of the stream. */
-export interface Host {
+export interface BgpHost {
   readonly node: string;
   readonly network: HostNetwork;
   readonly password: PasswordLookup;
 }
 
-export interface Cluster {
+export interface BgpCluster {
   readonly resources: Resources;
   /** The settings of `self`. */
   readonly settings: Settings;
@@ -98,7 +98,7 @@ export function isRoutable(address: Address): boolean {
 }
 
 /** Returns the interface on which the kernel reaches `address` without a gateway. */
-export function deviceOf({ links, routed }: Cluster, address: Address): string | undefined {
+export function deviceOf({ links, routed }: BgpCluster, address: Address): string | undefined {
   const link = links.find(({ subnet }) => containsAddress(subnet, address));
   if (link === undefined) return undefined;
   const isRouted = routed.some(
@@ -108,7 +108,7 @@ export function deviceOf({ links, routed }: Cluster, address: Address): string |
 }
 
 /** Returns whether both the kernel and BIRD regard `address` as a neighbor. */
-export function isOnSubnet(cluster: Cluster, address: Address): boolean {
+export function isOnSubnet(cluster: BgpCluster, address: Address): boolean {
   const isInPrefix = cluster.prefixes.some((prefix) => containsAddress(prefix, address));
   return isInPrefix && deviceOf(cluster, address) !== undefined;
 }
@@ -118,7 +118,7 @@ export function inFamily(cidrs: readonly Cidr[], family: Family): Cidr[] {
 }
 
 /** Returns the cluster as one node sees it, or undefined, with a problem, if that node cannot be configured. */
-export function readCluster(resources: Resources, host: Host, versions: Versions): Cluster | undefined {
+export function readCluster(resources: Resources, host: BgpHost, versions: Versions): BgpCluster | undefined {
   const { problems } = versions;
   const settingsOf = readConfigurations(resources, host, versions);
   const defaults = settingsOf.get("default");
@@ -190,7 +190,11 @@ export function readCluster(resources: Resources, host: Host, versions: Versions
 }
 
 /** Returns the settings of each BGPConfiguration, or undefined for one that must not be guessed. */
-function readConfigurations(resources: Resources, host: Host, versions: Versions): Map<string, Settings | undefined> {
+function readConfigurations(
+  resources: Resources,
+  host: BgpHost,
+  versions: Versions,
+): Map<string, Settings | undefined> {
   const faultOf = ({ bindMode, nodeMeshPassword, nodeToNodeMeshEnabled }: Settings): string | undefined => {
     const isUnbound = (version: unknown) => (version as BGPPeerResource).spec?.sourceAddress === "None";
     if (bindMode === "NodeIP" && Object.values(versions.previous).some(isUnbound))

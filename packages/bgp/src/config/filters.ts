@@ -3,7 +3,7 @@ import { hash } from "node:crypto";
 import { type Cidr, formatCidr, maxPrefixLength } from "@bulrush/ip";
 import { type BGPFilterRule, parseAsNumber } from "@bulrush/model";
 import { networksOf } from "./resources.ts";
-import type { Session } from "./sessions.ts";
+import type { PlannedSession } from "./sessions.ts";
 import { addCommunity, block, communityOf, localPreference } from "./syntax.ts";
 
 /** Defines each function once, however many sessions call it. */
@@ -11,7 +11,7 @@ export class Filters {
   readonly definitions: Map<string, string> = new Map();
 
   /** Returns the calls that apply a session's filters. They return true if no rule matches. */
-  calls({ filters, address, as, localAs }: Session, direction: "import" | "export"): string[] {
+  calls({ filters, address, as, localAs }: PlannedSession, direction: "import" | "export"): string[] {
     const field = `${direction}V${address.family}` as const;
     return filters.flatMap(({ metadata: { name }, spec }) => {
       const rules = spec?.[field] ?? [];

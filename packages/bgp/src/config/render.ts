@@ -12,25 +12,25 @@ import {
   maxPrefixLength,
 } from "@bulrush/ip";
 import type { JsonObject, Update } from "@bulrush/model";
-import { type Cluster, deviceOf, type Host, inFamily, isOnSubnet, readCluster } from "./cluster.ts";
+import { type BgpCluster, deviceOf, type BgpHost, inFamily, isOnSubnet, readCluster } from "./cluster.ts";
 import { Filters } from "./filters.ts";
 import { readResources } from "./resources.ts";
 import { nextHopMode, RoutePolicy, SHARED_DEFINITIONS } from "./route-policy.ts";
-import { planSessions, type Session } from "./sessions.ts";
+import { planSessions, type PlannedSession } from "./sessions.ts";
 import { block, type Line } from "./syntax.ts";
 import { Versions } from "./versions.ts";
 
-interface RenderInput extends Host {
+interface RenderInput extends BgpHost {
   /** All KVs of the stream, in any order. */
   readonly updates: readonly Update[];
   /** The `working` of the last result that had a text, or `{}`. */
   readonly working: JsonObject;
 }
 
-export interface Rendered {
+export interface BirdConfig {
   /** Undefined if the node cannot be configured; `problems` says why. Contains passwords. */
   readonly text: string | undefined;
-  readonly sessions: readonly Pick<Session, "name" | "type" | "source">[];
+  readonly sessions: readonly Pick<PlannedSession, "name" | "type" | "source">[];
   readonly problems: readonly string[];
   /** The versions of the resources that `text` uses, as plain data. Contains passwords. */
   readonly working?: JsonObject;
@@ -53,7 +53,7 @@ const DEFAULT_RESTART_SECONDS = 120;
 const MAX_NODE_ROUTES = 50_000;
 
 /** Renders a node's configuration. `problems` names each unusable resource, which keeps its last working version. */
-export function render({ updates, working, ...host }: RenderInput): Rendered {
+export function renderBirdConfig({ updates, working, ...host }: RenderInput): BirdConfig {
   const versions = new Versions(working);
   const { problems } = versions;
   const cluster = readCluster(readResources(updates), host, versions);
@@ -101,7 +101,7 @@ function seconds(duration: string | undefined): number {
 }
 
 /** Returns the tables, filters and protocols of the IP family of `local`, the node's address. */
-function familyText(cluster: Cluster, local: Cidr, all: readonly Session[]): string[] {
+function familyText(cluster: BgpCluster, local: Cidr, all: readonly PlannedSession[]): string[] {
   const { self, settings, sharedServices } = cluster;
   const { family } = local;
   const sessions = all.filter(({ address }) => address.family === family);
@@ -177,7 +177,7 @@ function familyText(cluster: Cluster, local: Cidr, all: readonly Session[]): str
  * through them inherit the flag `onlink`. Without it they still forward, but BIRD does not recognize them in the kernel,
  * and logs an error at every scan.
  */
-function onLinkNeighbors(cluster: Cluster, family: Family, sessions: readonly Session[]): string[] {
+function onLinkNeighbors(cluster: BgpCluster, family: Family, sessions: readonly PlannedSession[]): string[] {
   const others = cluster.nodes.filter((node) => node !== cluster.self).flatMap(({ addresses }) => addresses);
   const routes = [...others, ...sessions.map(({ address }) => address)].flatMap((address) => {
     const device = deviceOf(cluster, address);
@@ -193,7 +193,7 @@ function isSymbol(name: string): boolean {
   return /^[\w.-]+$/.test(name) && /[\d.-]/.test(name) && !/^(as|blake|flow|ipv|md|rfc|roa|sha|v|vpn)\d/i.test(name);
 }
 
-function sessionOptions({ self }: Cluster, local: Cidr, session: Session): Line[] {
+function sessionOptions({ self }: BgpCluster, local: Cidr, session: PlannedSession): Line[] {
   const { spec } = session;
   const keepalive = seconds(spec.keepaliveTime);
   const source = spec.sourceAddress === "None" ? "" : ` ${formatAddress(local)}`;
@@ -212,7 +212,7 @@ function sessionOptions({ self }: Cluster, local: Cidr, session: Session): Line[
   ];
 }
 
-function channelOptions({ self }: Cluster, policy: RoutePolicy, session: Session): Line[] {
+function channelOptions({ self }: BgpCluster, policy: RoutePolicy, session: PlannedSession): Line[] {
   const mode = nextHopMode(session);
   return [
     mode !== "Auto" && `next hop ${mode.toLowerCase()};`,

@@ -15,10 +15,10 @@
  * therefore depend on the list of nodes; other filters recognize a route by the preference that it got on import.
  */
 import { type Cidr, type Family, formatAddress, maxPrefixLength } from "@bulrush/ip";
-import { type Cluster, inFamily, type Node } from "./cluster.ts";
+import { type BgpCluster, inFamily, type Node } from "./cluster.ts";
 import type { Filters } from "./filters.ts";
 import { networksOf } from "./resources.ts";
-import type { Session } from "./sessions.ts";
+import type { PlannedSession } from "./sessions.ts";
 import { addCommunity, block, isIn, localPreference, netIs, netWithin } from "./syntax.ts";
 
 /**
@@ -44,13 +44,13 @@ export const SHARED_DEFINITIONS: readonly string[] = [
 export class RoutePolicy {
   /** The kernel metric of BIRD's routes, and the priority that the node advertises. */
   readonly priority: number;
-  readonly #cluster: Cluster;
+  readonly #cluster: BgpCluster;
   readonly #family: Family;
   readonly #filters: Filters;
   /** Nodes by address. A replaced machine can have the address of a Node that is not deleted yet. */
   readonly #holders = new Map<string, Node[]>();
 
-  constructor(cluster: Cluster, family: Family, filters: Filters) {
+  constructor(cluster: BgpCluster, family: Family, filters: Filters) {
     this.priority = cluster.settings[`ipv${family}NormalRoutePriority`] ?? 1024;
     this.#cluster = cluster;
     this.#family = family;
@@ -61,7 +61,7 @@ export class RoutePolicy {
   }
 
   /** Returns the functions that the filters of `sessions` call. */
-  functions(sessions: readonly Session[]): string[] {
+  functions(sessions: readonly PlannedSession[]): string[] {
     return [
       this.#function("is_shared_service", `return ${netIs(this.#only(this.#cluster.sharedServices))};`),
       ...(sessions.some(({ isRelay }) => isRelay) ? this.#relayFunctions() : []),
@@ -70,7 +70,7 @@ export class RoutePolicy {
   }
 
   /** The built-in rules come first, so that no BGPFilter can accept what they refuse. */
-  importFilter(session: Session): string {
+  importFilter(session: PlannedSession): string {
     const filters = this.#filters.calls(session, "import");
     // A reflector is a node, so a route to an outside network needs a BGPFilter that accepts it.
     if (session.node?.clusterId)
@@ -79,7 +79,7 @@ export class RoutePolicy {
     return [rule, ...filters].join(" && ");
   }
 
-  exportFilter(session: Session): string {
+  exportFilter(session: PlannedSession): string {
     // Another node accepts the routes of third parties only from a reflector.
     const relays = session.node === undefined || this.#cluster.self.clusterId !== undefined;
     const isOwn = `is_own${this.#family}()`;
@@ -108,7 +108,7 @@ export class RoutePolicy {
    * Accepts a node's own pod CIDRs and Services. A node that `peerIP` names may send what a router may, because the
    * address could be a router's that the Node claims falsely.
    */
-  #importFromNode({ address, isRelay }: Session): string {
+  #importFromNode({ address, isRelay }: PlannedSession): string {
     const family = this.#family;
     const holders = this.#holders.get(formatAddress(address)) ?? [];
     const pods = netIs(this.#only(holders.flatMap((node) => node.pods)));
@@ -189,12 +189,12 @@ export class RoutePolicy {
   }
 }
 
-export function nextHopMode({ spec, as, localAs }: Session): "Auto" | "Self" | "Keep" {
+export function nextHopMode({ spec, as, localAs }: PlannedSession): "Auto" | "Self" | "Keep" {
   return spec.nextHopMode ?? (spec.keepOriginalNextHop && as !== localAs ? "Keep" : "Auto");
 }
 
 /** Returns the condition for passing on a learned route. A Service route is useful only with its original next hop. */
-function relayCondition(session: Session): string {
+function relayCondition(session: PlannedSession): string {
   const mode = nextHopMode(session);
   const isInternal = session.as === session.localAs;
   if (mode === "Keep" || (mode === "Auto" && isInternal)) return "preference >= SERVICE";

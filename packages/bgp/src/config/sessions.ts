@@ -9,7 +9,7 @@ import {
   type Resource,
 } from "@bulrush/model";
 import { parseSelector } from "@bulrush/selector";
-import { BGP_PORT, type Cluster, inFamily, isOnSubnet, isRoutable, type Node } from "./cluster.ts";
+import { BGP_PORT, type BgpCluster, inFamily, isOnSubnet, isRoutable, type Node } from "./cluster.ts";
 import { firstError, type PasswordLookup, readPassword } from "./resources.ts";
 import type { Choice, Versions } from "./versions.ts";
 
@@ -31,7 +31,7 @@ interface Remote {
   readonly node: Node | undefined;
 }
 
-export interface Session extends Remote, Pick<Peering, "source" | "type" | "spec"> {
+export interface PlannedSession extends Remote, Pick<Peering, "source" | "type" | "spec"> {
   /** BIRD's protocol name. It depends only on the address, because a new name would reset the session. */
   readonly name: string;
   readonly localAs: number;
@@ -49,9 +49,9 @@ export interface Session extends Remote, Pick<Peering, "source" | "type" | "spec
 }
 
 /** Returns at most one session per address. Looks up only the passwords of this node's peerings. */
-export function planSessions(cluster: Cluster, lookup: PasswordLookup, versions: Versions): Session[] {
+export function planSessions(cluster: BgpCluster, lookup: PasswordLookup, versions: Versions): PlannedSession[] {
   const { self } = cluster;
-  const sessions = new Map<string, Session>();
+  const sessions = new Map<string, PlannedSession>();
   for (const { source, type, spec, resource, remotes } of peeringsOf(cluster, lookup, versions)) {
     const subject = type === "NodeMesh" ? "BGPConfiguration default" : source;
     const report = (message: string): void => {
@@ -111,7 +111,7 @@ function isAsStrict(spec: PeerSpec, other: PeerSpec): boolean {
 }
 
 /** Returns this node's peerings in order of precedence. */
-function peeringsOf(cluster: Cluster, lookup: PasswordLookup, versions: Versions): Peering[] {
+function peeringsOf(cluster: BgpCluster, lookup: PasswordLookup, versions: Versions): Peering[] {
   const { nodes, self, settings, resources } = cluster;
   const remotesOf = (selects: (node: Node) => boolean): Remote[] =>
     nodes
@@ -169,7 +169,7 @@ interface UsablePeer {
 }
 
 /** Returns the BGPPeers that apply to this node, each in its last working version. */
-function usablePeers(cluster: Cluster, lookup: PasswordLookup, versions: Versions): UsablePeer[] {
+function usablePeers(cluster: BgpCluster, lookup: PasswordLookup, versions: Versions): UsablePeer[] {
   const applies = ({ spec }: BGPPeerResource): boolean => {
     const { isLocal, isRemote } = endsOf(spec ?? {});
     return isLocal(cluster.self) || (isRemote(cluster.self) && spec?.reversePeering !== "Manual");
@@ -220,7 +220,11 @@ function matcher(text: string | undefined): (node: Node) => boolean {
   return ({ labels }) => selector.evaluate(labels);
 }
 
-function readFilter({ resources }: Cluster, name: string, versions: Versions): Choice<BGPFilterResource | undefined> {
+function readFilter(
+  { resources }: BgpCluster,
+  name: string,
+  versions: Versions,
+): Choice<BGPFilterResource | undefined> {
   return versions.choose(`BGPFilter ${name}`, resources.filters.get(name), (filter) =>
     filter ? firstError("BGPFilter", filter.spec) : "does not exist",
   );
@@ -238,7 +242,7 @@ function specFault(spec: PeerSpec): string | undefined {
 }
 
 /** Returns why this node cannot use a valid BGPPeer. */
-function nodeFault({ self, settings }: Cluster, spec: PeerSpec): string | undefined {
+function nodeFault({ self, settings }: BgpCluster, spec: PeerSpec): string | undefined {
   const family = parsePeerAddress(spec.peerIP ?? "")?.address.family;
   if (family && inFamily(self.addresses, family).length === 0) return `the Node has no IPv${family} address`;
   const isUnbound = spec.sourceAddress === "None" && settings.bindMode === "NodeIP";

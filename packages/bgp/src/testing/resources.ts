@@ -8,7 +8,7 @@ import {
   type Update,
   type Value,
 } from "@bulrush/model";
-import { render, type Rendered } from "../config/render.ts";
+import { renderBirdConfig, type BirdConfig } from "../config/render.ts";
 
 export const PASSWORD = { secretKeyRef: { name: "bgp", key: "good" } };
 
@@ -43,12 +43,12 @@ export function renderFor(
   id: number,
   updates: readonly Update[],
   secret: string | null = "hunter; }#",
-  after?: Rendered,
+  after?: BirdConfig,
   otherSubnets: readonly string[] = [],
-): Rendered {
+): BirdConfig {
   const password = (_: string, key: string) => (key === "good" ? (secret ?? undefined) : undefined);
   const subnets = new Map(["192.0.2.0/24", "2001:db8::/64", ...otherSubnets].map((cidr) => [cidr, "eth0"]));
   const network = { subnets, routed: new Set<string>(), prefixes: new Set(subnets.keys()) };
   const working = JSON.parse(JSON.stringify(after?.working ?? {})) as JsonObject;
-  return render({ node: `n${id}`, updates, network, password, working });
+  return renderBirdConfig({ node: `n${id}`, updates, network, password, working });
 }

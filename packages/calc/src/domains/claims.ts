@@ -24,7 +24,7 @@ export interface Claims {
 type Kind = Exclude<keyof Claims, "namespace" | "selector">;
 
 /** The kinds of claim. If an address has several, the first one wins. */
-export const PRECEDENCE: readonly Kind[] = [...ASSIGNED_USES, "nodeAddresses", "podNetworks"];
+export const DOMAIN_PRECEDENCE: readonly Kind[] = [...ASSIGNED_USES, "nodeAddresses", "podNetworks"];
 
 /** Returns the claims of a Service, Node or IP pool. Other keys have none. */
 export function claimsOf(key: Key, value: unknown): Claims | undefined {

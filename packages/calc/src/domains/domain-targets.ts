@@ -7,7 +7,7 @@ import type { EventSequencer } from "../sequencer/event-sequencer.ts";
 import type { MemberIndex } from "../sets/member-index.ts";
 import type { ServiceIndex } from "../sets/service-index.ts";
 import { isStaged } from "../state/id-text.ts";
-import { type Claims, PRECEDENCE } from "./claims.ts";
+import { type Claims, DOMAIN_PRECEDENCE } from "./claims.ts";
 import { PodAddresses } from "./pod-addresses.ts";
 import { mergeBackends, type Pods, ServiceBackends } from "./service-backends.ts";
 
@@ -105,7 +105,7 @@ class TargetIndex {
   readonly #pods = new PodAddresses((address) => this.#dirtyKeys.add(address));
   readonly #backends = new ServiceBackends<Claims>();
   /** For each kind of claim, the claims to each address or network. */
-  readonly #claimants = PRECEDENCE.map((kind) => ({ kind, byKey: new Map<string, Bag<Claims>>() }));
+  readonly #claimants = DOMAIN_PRECEDENCE.map((kind) => ({ kind, byKey: new Map<string, Bag<Claims>>() }));
   /** The entries of `DNSTrustedServers` that are addresses. */
   readonly #literals: readonly string[];
   /** The IDs of the Services that `DNSTrustedServers` names, by name or by cluster IP. */

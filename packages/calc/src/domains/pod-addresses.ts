@@ -1,6 +1,6 @@
 import { addCount, setOrDelete } from "@bulrush/base";
 import { canonicalCidr, CidrTrie, parseCidr } from "@bulrush/ip";
-import { addressOf, NO_NETS } from "../sets/nets.ts";
+import { addressOfNet, NO_NETS } from "../sets/nets.ts";
 
 /** The number of changed networks above which looking up every address is cheaper than comparing prefixes first. */
 const MAX_PREFIXES = 32;
@@ -54,7 +54,7 @@ export class PodAddresses {
     for (const net of nets) {
       const cidr = parseCidr(net);
       if (cidr === undefined || this.#networks.lookup(cidr) !== undefined) continue;
-      const address = addressOf(net);
+      const address = addressOfNet(net);
       addCount(this.#counts, address, change);
       this.#onChanged(address);
     }

@@ -1,8 +1,8 @@
 import { compareStrings, getOrInsert, pushAll, setOrDelete } from "@bulrush/base";
 import { type Family, familyOf } from "@bulrush/ip";
 import { NAMESPACE_LABEL, sameValue, type StringMap } from "@bulrush/model";
-import { internLabel, type LabelSet, labelValue } from "../labels/label-set.ts";
-import { addressOf, NO_NETS } from "../sets/nets.ts";
+import { internLabel, type LabelSet, lookupLabel } from "../labels/label-set.ts";
+import { addressOfNet, NO_NETS } from "../sets/nets.ts";
 
 /** Addresses in one list of Service backends. The rest are left out. */
 const MAX_BACKENDS = 1000;
@@ -27,7 +27,7 @@ export function termText([name, value]: readonly [string, string]): string {
 }
 
 /** Splits the result of {@link selectorText}. */
-export function termsOf(selector: string): string[] {
+export function splitSelectorText(selector: string): string[] {
   return selector === "" ? [] : selector.split(" && ");
 }
 
@@ -44,7 +44,7 @@ class BackendGroup<Service> {
   readonly backends: ByFamily<readonly string[]> = { v4: NO_NETS, v6: NO_NETS };
 
   constructor(selector: string) {
-    this.terms = termsOf(selector);
+    this.terms = splitSelectorText(selector);
   }
 
   count(address: string, change: 1 | -1): void {
@@ -151,7 +151,7 @@ export class ServiceBackends<Service extends Selecting> {
     }
     if (item === undefined) return;
     const { labels, nets } = item;
-    const pod = { labels, nets, namespace: labelValue(labels, NAMESPACE_KEY) ?? "", groups: [] };
+    const pod = { labels, nets, namespace: lookupLabel(labels, NAMESPACE_KEY) ?? "", groups: [] };
     const { index, pods } = this.#touch(pod.namespace);
     pods.add(pod);
     this.#pods.set(path, pod);
@@ -201,7 +201,7 @@ export class ServiceBackends<Service extends Selecting> {
 
   #assign(pod: Pod<Service>, groups: readonly BackendGroup<Service>[]): void {
     const count = (group: BackendGroup<Service>, change: 1 | -1): void => {
-      for (const net of pod.nets) group.count(addressOf(net), change);
+      for (const net of pod.nets) group.count(addressOfNet(net), change);
       this.#dirtyGroups.add(group);
     };
     for (const group of pod.groups) if (!groups.includes(group)) count(group, -1);

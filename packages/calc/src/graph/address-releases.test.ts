@@ -67,7 +67,7 @@ describe("address changes without a scope", () => {
       flush(old);
       for (const state of batch) old.setState(state);
       const next = start(batch.at(-1) ?? []);
-      next.graph.inheritAddressHolders(old.graph.addressHolders());
+      next.graph.inheritAddressOwners(old.graph.addressOwners());
       assert.deepEqual(flush(next), expected);
     });
   }
@@ -128,7 +128,7 @@ describe("address changes on a scoped stream", () => {
       harness.setState([...after, scope()]);
       const next = start([...after, scope()]);
       for (const { graph } of [harness, next]) graph.onAddressNotices(notices);
-      next.graph.inheritAddressHolders(harness.graph.addressHolders());
+      next.graph.inheritAddressOwners(harness.graph.addressOwners());
       assert.deepEqual([flush(harness), flush(next), flush(harness)], [expected, expected, []]);
     });
 

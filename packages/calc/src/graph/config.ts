@@ -42,7 +42,7 @@ export interface CalcGraphConfig {
 
 /**
  * Members that repeat an address of a namespace's other IP sets, not counting the copies that `FREE_COPIES` allows.
- * Beyond it, policies or addresses are shed.
+ * Beyond it, policies or addresses are rejected.
  */
 const MAX_REPEATED_MEMBERS = 40_000;
 /**
@@ -50,7 +50,7 @@ const MAX_REPEATED_MEMBERS = 40_000;
  * eighth if the previous policy in the tier has the same selector.
  */
 const MAX_BINDINGS = 15_000;
-/** Address and port pairs in a namespace's Services that rules name. Beyond it, the largest are shed. */
+/** Address and port pairs in a namespace's Services that rules name. Beyond it, the largest are rejected. */
 const MAX_SERVICE_MEMBERS = 50_000;
 /**
  * Domain names that a namespace's rules get from network sets, counted separately for enforced and staged policies.

@@ -159,14 +159,14 @@ test("does not charge a local set for remote pods", () => {
   const names = times(10, (i) => `p${i}`);
   const remote = times(100, (i) => pod("shop", 10 + i, "remote", names));
   const ports = names.map((name) => ({ protocol: "tcp", dst_ports: [name] }));
-  const isShed = (inbound: Rule[], outbound_rules: Rule[], members: number): boolean =>
+  const isRejected = (inbound: Rule[], outbound_rules: Rule[], members: number): boolean =>
     run([[...remote, namespaced("guest", "p", inbound, { outbound_rules })]], limits({ members })).rejected.length > 0;
-  assert.equal(isShed(ports, [], 20), false);
-  assert.equal(isShed(ports.slice(0, 8), ports.slice(0, 8), 40), false);
-  assert.equal(isShed([], ports, 40), true);
+  assert.equal(isRejected(ports, [], 20), false);
+  assert.equal(isRejected(ports.slice(0, 8), ports.slice(0, 8), 40), false);
+  assert.equal(isRejected([], ports, 40), true);
   const selectors = times(20, (i) => ({ dst_selector: `!has(x${i})` }));
-  assert.equal(isShed(selectors, [], 40), false);
-  assert.equal(isShed(selectors, [], 20), true);
+  assert.equal(isRejected(selectors, [], 40), false);
+  assert.equal(isRejected(selectors, [], 20), true);
 });
 
 test("uses one IP set for a long list of port names", () => {
@@ -301,7 +301,7 @@ test("bounds the matches that one profile update starts", () => {
   assert.deepEqual(harness.normalized, freshState([...BASE, ...(states[1] ?? [])], limits({ members: 5000 })));
 });
 
-test("lists one shed allow-only policy, and nothing after a shed policy that denies", () => {
+test("lists one rejected allow-only policy, and nothing after a rejected policy that denies", () => {
   const policies = (action: "allow" | "deny") => [
     ...times(6, (i) => namespaced("guest", `p${i}`, [{ action: i === 3 ? action : "allow" }])),
     namespaced("guest", "small", [{}], { selector: "has(small)" }),
@@ -361,20 +361,20 @@ test("reports an update that throws and applies the others", () => {
   assert.equal(rules("later").length, 1);
 });
 
-test("restores shed policies in steps of a given number of IP sets", () => {
+test("restores rejected policies in steps of a given number of IP sets", () => {
   const policies = times(5, (i) => namespaced("guest", `p${i}`, distinctRules(10, `!has(p${i})`)));
   const { harness, rejected } = run([[...policies, guestNets(100)]], limits({ members: 100 }));
   assert.equal(rejected.length, 5);
   harness.setState([...BASE, ...policies]);
   const steps = times(3, () => {
     harness.graph.flush(20);
-    return `${harness.graph.rejections().length} shed, ${harness.graph.isRestoring ? "restoring" : "done"}`;
+    return `${harness.graph.rejections().length} rejected, ${harness.graph.isRestoring ? "restoring" : "done"}`;
   });
-  assert.deepEqual(steps, ["3 shed, restoring", "1 shed, restoring", "0 shed, done"]);
+  assert.deepEqual(steps, ["3 rejected, restoring", "1 rejected, restoring", "0 rejected, done"]);
   assert.deepEqual(harness.normalized, run([policies], limits({ members: 100 })).harness.normalized);
 });
 
-test("sheds nothing for an overload that starts and ends between two flushes", () => {
+test("rejects nothing for an overload that starts and ends between two flushes", () => {
   const policies = times(60, (i) => namespaced("guest", `p${i}`, distinctRules(10, `!has(p${i})`)));
   const { harness } = run([policies]);
   harness.setState([...BASE, ...policies, ...times(200, (i) => pod("guest", i + 10, "remote"))]);

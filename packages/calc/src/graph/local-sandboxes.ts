@@ -100,9 +100,9 @@ export class LocalSandboxes {
     const takenNets = new Set(sandboxes.flatMap((sandbox) => this.#derive(sandbox).nets));
     const takenInterfaces = new Set(sandboxes.map((sandbox) => sandbox.interface));
     const desired = new Map<string, WorkloadEndpoint>();
-    const holders = new Map<string, number>();
+    const owners = new Map<string, number>();
     for (const [path, { isPending, nets, value }] of this.#endpoints) {
-      for (const net of nets) holders.set(net, (holders.get(net) ?? 0) + 1);
+      for (const net of nets) owners.set(net, (owners.get(net) ?? 0) + 1);
       const isReplaced = takenInterfaces.has(value.name) || nets.some((net) => takenNets.has(net));
       if (!isReplaced && !isPending) desired.set(path, value);
     }
@@ -125,10 +125,10 @@ export class LocalSandboxes {
       if (own === undefined && value !== undefined) return { ...sandbox, endpoint: "datastore", isPublished: false };
       // No other node can learn a synthetic endpoint. It is enough that none takes it for a previous pod.
       if (own === undefined)
-        return { ...sandbox, endpoint: "synthetic", isPublished: !nets.some((net) => holders.has(net)) };
+        return { ...sandbox, endpoint: "synthetic", isPublished: !nets.some((net) => owners.has(net)) };
       // The kubelet reports only the first address of each family.
       const isStreamed = own.nets.length > 0 && own.nets.every((net) => nets.includes(net));
-      const isContestedLocally = nets.some((net) => (holders.get(net) ?? 0) > (own.nets.includes(net) ? 1 : 0));
+      const isContestedLocally = nets.some((net) => (owners.get(net) ?? 0) > (own.nets.includes(net) ? 1 : 0));
       const isContested = isContestedLocally || hasContestedAddresses(own.value);
       const isPublished = !isContested && (isStreamed || !canPublish(sandbox, own));
       return { ...sandbox, endpoint: "datastore", isPublished };

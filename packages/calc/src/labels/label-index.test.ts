@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { IndexedItem, IndexedSelector } from "./indexed.ts";
 import { LabelIndex } from "./label-index.ts";
 import { makeLabelSet } from "./label-set.ts";
-import { ProfileLabels } from "./profile-labels.ts";
+import { ProfileLabelIndex } from "./profile-labels.ts";
 
 class Item extends IndexedItem<IndexedSelector> {
   readonly name: string;
@@ -20,7 +20,7 @@ class Harness {
   readonly reported = new Map<string, Set<string>>();
   readonly items = new Map<string, { item: Item; labels: Map<string, string>; profiles: readonly string[] }>();
   readonly profiles = new Map<string, Map<string, string>>();
-  readonly profileLabels = new ProfileLabels();
+  readonly profileLabels = new ProfileLabelIndex();
   readonly selectors = new Map<string, IndexedSelector>();
   readonly live = new Map<string, Item>();
   readonly index = new LabelIndex<Item, IndexedSelector>(

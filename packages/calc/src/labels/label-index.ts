@@ -15,7 +15,7 @@ import {
 } from "./indexed.ts";
 import { type LabelKey, type LabelSet, NO_LABELS, sameLabels } from "./label-set.ts";
 import { matches } from "./match-node.ts";
-import type { ProfileLabels } from "./profile-labels.ts";
+import type { ProfileLabelIndex } from "./profile-labels.ts";
 import { SelectorIndex } from "./selector-index.ts";
 
 /** Notified when a selector starts (1) or stops (-1) matching an item. Must not call back into the index. */
@@ -46,7 +46,7 @@ const MAX_IDLE_KEYS = 16;
 export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
   readonly #listener: MatchListener<I, S>;
   readonly #items: ReadonlyMap<unknown, I>;
-  readonly #profiles: ProfileLabels;
+  readonly #profiles: ProfileLabelIndex;
   readonly #parents = new Map<string, LabelParent>();
   readonly #selectors = new SelectorIndex<S>();
   readonly #keyIndexes = new Map<LabelKey, KeyIndex<I>>();
@@ -67,7 +67,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
    * calling `setItem`, and may delete it before or after calling `removeItem`.
    * @param profiles Profile labels. The caller must call `onProfileChanged` after each change.
    */
-  constructor(listener: MatchListener<I, S>, items: ReadonlyMap<unknown, I>, profiles: ProfileLabels) {
+  constructor(listener: MatchListener<I, S>, items: ReadonlyMap<unknown, I>, profiles: ProfileLabelIndex) {
     this.#listener = listener;
     this.#items = items;
     this.#profiles = profiles;

@@ -3,7 +3,7 @@ import { tryParseSelector } from "@bulrush/selector";
 import { IndexedItem, IndexedSelector } from "./indexed.ts";
 import { LabelIndex } from "./label-index.ts";
 import { makeLabelSet } from "./label-set.ts";
-import { ProfileLabels } from "./profile-labels.ts";
+import { ProfileLabelIndex } from "./profile-labels.ts";
 
 /**
  * Indexes a fixed list of label maps. The result returns the positions that a selector matches, or undefined for an
@@ -11,7 +11,7 @@ import { ProfileLabels } from "./profile-labels.ts";
  */
 export function labelMatcher(labels: readonly LabelMap[]): (selector: string) => ReadonlySet<number> | undefined {
   const items = new Map(labels.map((_, i) => [i, Object.assign(new IndexedItem(), { position: i })]));
-  const index = new LabelIndex(() => {}, items, new ProfileLabels());
+  const index = new LabelIndex(() => {}, items, new ProfileLabelIndex());
   for (const [i, item] of items) index.setItem(item, makeLabelSet(labels[i] as LabelMap), []);
   const matches = new Map<string, Set<number>>();
   return (text) => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { internLabel, labelValue, makeLabelSet } from "./label-set.ts";
+import { internLabel, lookupLabel, makeLabelSet } from "./label-set.ts";
 
 test("makeSet() returns one instance for equal labels", () => {
   assert.equal(makeLabelSet(new Map([["app", "web"]])), makeLabelSet(new Map([["app", "web"]])));
@@ -13,5 +13,5 @@ test("makeSet() keeps labels apart whose hashes collide", () => {
     ["app", "b-suffix"],
     ["role", "b-suffix"],
   ] as const)
-    assert.equal(labelValue(makeLabelSet(new Map([[name, value]])), internLabel(name)), value);
+    assert.equal(lookupLabel(makeLabelSet(new Map([[name, value]])), internLabel(name)), value);
 });

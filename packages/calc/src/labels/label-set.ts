@@ -52,7 +52,7 @@ const MAX_SCANNED = 64;
 const lookupTables = new WeakMap<LabelSet, LabelMap>();
 
 /** Returns a label's value, in time that does not grow with the number of labels. */
-export function labelValue(labels: LabelSet, key: LabelKey): string | undefined {
+export function lookupLabel(labels: LabelSet, key: LabelKey): string | undefined {
   if (labels.length > MAX_SCANNED) return lookupTable(labels).get(key);
   for (let i = 0; i < labels.length; i += 2) if (labels[i] === key) return labels[i + 1] as string;
   return undefined;

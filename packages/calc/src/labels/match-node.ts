@@ -1,6 +1,6 @@
 import { pushAll, unreachable } from "@bulrush/base";
 import { Op, type SelectorNode } from "@bulrush/selector";
-import { internLabel, type LabelKey, type LabelSet, labelValue } from "./label-set.ts";
+import { internLabel, type LabelKey, type LabelSet, lookupLabel } from "./label-set.ts";
 
 /**
  * Maximum number of values in an `in` or `not in` term that are scanned linearly. Hashing a string costs as much as
@@ -80,9 +80,9 @@ export interface Labeled {
 /** Returns the item's own value for a label, or else the value from the first profile that has the label. */
 function effectiveLabel(item: Labeled, key: LabelKey): string | undefined {
   const { parents } = item;
-  let value = labelValue(item.labels, key);
+  let value = lookupLabel(item.labels, key);
   for (let p = 0; value === undefined && p < parents.length; p++)
-    value = labelValue((parents[p] as { readonly labels: LabelSet }).labels, key);
+    value = lookupLabel((parents[p] as { readonly labels: LabelSet }).labels, key);
   return value;
 }
 

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeLabelSet, NO_LABELS } from "./label-set.ts";
-import { ProfileLabels } from "./profile-labels.ts";
+import { ProfileLabelIndex } from "./profile-labels.ts";
 
 const labels = (value: string) => makeLabelSet(new Map([["a", value]]));
 
 test("set() reports whether a profile was added, changed or removed", () => {
-  const profiles = new ProfileLabels();
+  const profiles = new ProfileLabelIndex();
   assert.equal(profiles.set("p", undefined), false);
   assert.equal(profiles.set("p", NO_LABELS), true);
   assert.equal(profiles.size, 1);

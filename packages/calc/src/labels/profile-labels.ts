@@ -4,7 +4,7 @@ import { type LabelSet, NO_LABELS, sameLabels } from "./label-set.ts";
  * Stores the inheritable labels of every profile, including profiles without labels. All label indexes share this store
  * and track only the profiles that their items reference.
  */
-export class ProfileLabels {
+export class ProfileLabelIndex {
   readonly #labels = new Map<string, LabelSet>();
 
   /** Number of profiles. */

@@ -9,7 +9,7 @@ import {
 } from "@bulrush/model";
 import type { GuardLimits } from "../graph/config.ts";
 import type { LabelSet } from "../labels/label-set.ts";
-import type { ProfileLabels } from "../labels/profile-labels.ts";
+import type { ProfileLabelIndex } from "../labels/profile-labels.ts";
 import {
   closedRules,
   type CompiledRules,
@@ -62,7 +62,7 @@ const NO_RULES: ProfileRules = { inbound_rules: [], outbound_rules: [] };
  * Activation is deferred until `flush`, so a policy stays active if it loses its last endpoint and gains another
  * between flushes.
  *
- * A policy that cannot be compiled, or that the {@link OverloadGuard} sheds, gets {@link closedRules}.
+ * A policy that cannot be compiled, or that the {@link OverloadGuard} rejects, gets {@link closedRules}.
  *
  * Invariant: after a flush, the sequencer has the current rules of exactly the needed policies and referenced profiles,
  * and the IP sets of those rules are retained.
@@ -89,7 +89,7 @@ export class ActiveRules {
   readonly #dirtyProfiles = new Set<ProfileState>();
 
   constructor(
-    profiles: ProfileLabels,
+    profiles: ProfileLabelIndex,
     services: ServiceIndex,
     sets: IpSetRegistry,
     domains: SetDomains,
@@ -165,7 +165,7 @@ export class ActiveRules {
     if (sameValue(old, value)) return;
     policy.value = value;
     if (!old || !value || value.selector !== old.selector) this.matcher.onSelectorChanged(policy);
-    // The rules of a shed policy decide whether later policies are listed.
+    // The rules of a rejected policy decide whether later policies are listed.
     if (policy.group && old && value && (policy.overload || !samePlacement(old, value)))
       this.#listener.onGroupDirty(policy.group);
     this.#markDirty(policy);

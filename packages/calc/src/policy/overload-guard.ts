@@ -17,7 +17,7 @@ const TOO_MANY_BINDINGS = "select too many pods";
 export interface Reviewer {
   /** Returns the IP sets that a policy needs if its allow rules exclude the addresses of the namespace `omitted`. */
   setsWithout(policy: PolicyState, omitted: string): readonly IpSetSpec[];
-  /** Receives the reason to shed a policy, if any, and the namespace that its allow rules must exclude, if any. */
+  /** Receives the reason to reject a policy, if any, and the namespace that its allow rules must exclude, if any. */
   decide(policy: PolicyState, overload: string | undefined, omitted: string | undefined): void;
 }
 
@@ -30,13 +30,13 @@ export interface Reviewer {
  * namespace's IP sets therefore blocks only its own traffic.
  */
 export class OverloadGuard {
-  /** Whether the last review left policies shed or narrowed that fit again. */
+  /** Whether the last review left policies rejected or narrowed that fit again. */
   isRestoring = false;
   readonly #namespace: string;
   readonly #limits: GuardLimits;
   readonly #indexes: MemberIndexes;
   readonly #policies = new Set<PolicyState>();
-  /** The policies that are shed or narrowed in the dataplane. Only they may wait to be restored. */
+  /** The policies that are rejected or narrowed in the dataplane. Only they may wait to be restored. */
   #restricted = new Set<PolicyState>();
   #hasUnsentReview = false;
   /** The selectors that the last review measured. They stay indexed, so that their costs stay current. */
@@ -66,10 +66,10 @@ export class OverloadGuard {
   }
 
   /**
-   * Decides which policies to shed. Does nothing if the previous decisions still hold.
+   * Decides which policies to reject. Does nothing if the previous decisions still hold.
    *
    * @param bindingChurn The total number of (policy, selected endpoint) pairs that were ever added or removed.
-   * @param maxRestoredSets The number of IP sets after which the other shed policies wait for the next review.
+   * @param maxRestoredSets The number of IP sets after which the other rejected policies wait for the next review.
    */
   review(bindingChurn: number, maxRestoredSets: number, reviewer: Reviewer): void {
     const { local, members, nodes } = this.#indexes;
@@ -83,16 +83,16 @@ export class OverloadGuard {
     policies.sort(compareAdmission);
     const full = this.#admitMembers(policies, reviewer);
     // A staged policy must not change what the enforced policies allow.
-    const culprit = full.shed.values().every(isIdle) ? undefined : full.culprit;
+    const culprit = full.rejected.values().every(isIdle) ? undefined : full.culprit;
     const retried = culprit && this.#admitMembers(policies, reviewer, culprit);
-    const [{ shed }, omitted] = retried && retried.shed.values().every(isIdle) ? [retried, culprit] : [full];
+    const [{ rejected }, omitted] = retried && retried.rejected.values().every(isIdle) ? [retried, culprit] : [full];
     let allowance = maxRestoredSets;
     this.isRestoring = false;
     for (const policy of policies) {
       const isWidened = policy.overload !== undefined || (policy.omitted !== undefined && omitted === undefined);
-      const isRestored = isWidened && !shed.has(policy) && this.#restricted.has(policy);
+      const isRestored = isWidened && !rejected.has(policy) && this.#restricted.has(policy);
       if (isRestored && allowance <= 0) this.isRestoring = true;
-      else reviewer.decide(policy, shed.has(policy) ? TOO_MANY_MEMBERS : undefined, omitted);
+      else reviewer.decide(policy, rejected.has(policy) ? TOO_MANY_MEMBERS : undefined, omitted);
       if (isRestored) allowance -= policy.sets.length;
     }
     for (const [selector, index] of previous) index.release(selector);
@@ -108,7 +108,7 @@ export class OverloadGuard {
   }
 
   /** Returns the policies whose bindings fit, starting with those that select the fewest pods. */
-  #admitBindings(onShed: (policy: PolicyState) => void): PolicyState[] {
+  #admitBindings(onRejected: (policy: PolicyState) => void): PolicyState[] {
     const byStage = (a: PolicyState, b: PolicyState): number => Number(isStaged(a.id)) - Number(isStaged(b.id));
     const costs = [...this.#policies]
       .sort((a, b) => byStage(a, b) || compareStrings(a.tier, b.tier) || comparePolicies(a, b))
@@ -123,7 +123,7 @@ export class OverloadGuard {
     return costs.flatMap(({ policy, bindings }) => {
       total += bindings;
       if (!this.#exceeds(total, this.#limits.bindings) && !policy.group?.scope.isClosed) return policy;
-      onShed(policy);
+      onRejected(policy);
       return [];
     });
   }
@@ -138,7 +138,7 @@ export class OverloadGuard {
     policies: readonly PolicyState[],
     reviewer: Reviewer,
     omitted?: string,
-  ): { shed: Set<PolicyState>; culprit: string | undefined } {
+  ): { rejected: Set<PolicyState>; culprit: string | undefined } {
     const sources = new Map<string, { sum: number; largest: number; excess: number }>();
     const admitted = new Set<string>();
     // A scoped stream has no network sets for a named port without a selector, so they must not count for it.
@@ -174,11 +174,11 @@ export class OverloadGuard {
     };
     const setsOf = (policy: PolicyState): readonly IpSetSpec[] =>
       omitted === undefined ? policy.sets : this.#setsWithout(policy, omitted, reviewer);
-    const shed = new Set(policies.filter((policy) => !setsOf(policy).every(fits)));
+    const rejected = new Set(policies.filter((policy) => !setsOf(policy).every(fits)));
     const [culprit] = [...sources]
       .filter(([name, { excess }]) => excess > 0 && !["", this.#namespace].includes(ownerOf(name)))
       .sort(([a, x], [b, y]) => y.excess - x.excess || compareStrings(a, b));
-    return { shed, culprit: culprit && ownerOf(culprit[0]) };
+    return { rejected, culprit: culprit && ownerOf(culprit[0]) };
   }
 
   #exceeds(cost: number, limit: number): boolean {

@@ -3,7 +3,7 @@ import { parseSelector, type Selector, tryParseSelector } from "@bulrush/selecto
 import { bagSize, forEachIn, withElement, withoutElement } from "../labels/bag.ts";
 import { LabelIndex } from "../labels/label-index.ts";
 import type { LabelSet } from "../labels/label-set.ts";
-import type { ProfileLabels } from "../labels/profile-labels.ts";
+import type { ProfileLabelIndex } from "../labels/profile-labels.ts";
 import { isStaged } from "../state/id-text.ts";
 import { type LocalEndpoint, PolicyGroup, type PolicyScope, type PolicyState } from "./policy-state.ts";
 
@@ -19,7 +19,7 @@ export interface PlacementListener {
 }
 
 interface MatcherOptions {
-  readonly profiles: ProfileLabels;
+  readonly profiles: ProfileLabelIndex;
   readonly endpoints: ReadonlyMap<string, LocalEndpoint>;
   readonly listener: PlacementListener;
   /** Called when a policy is matched with a different selector, gains its first local endpoint or loses its last. */
@@ -33,7 +33,7 @@ interface MatcherOptions {
  * one scope, and its staged policies another. Policies of a scope that share a selector are matched as a group.
  *
  * A scope that exceeds the limit is marked as closed, and its selectors are no longer evaluated. Each of its policies
- * then selects the whole namespace, and OverloadGuard sheds it.
+ * then selects the whole namespace, and OverloadGuard rejects it.
  *
  * Invariant: after a flush, a scope is closed exactly if matching all of its selectors would exceed the limit.
  */

@@ -79,7 +79,7 @@ export class PolicyState {
    * exceeding a limit.
    */
   sets: readonly IpSetSpec[] = NO_SETS;
-  /** The reason why the last guard sheds this policy, if it does. */
+  /** The reason why the last guard rejects this policy, if it does. */
   overload: string | undefined;
   /**
    * Another namespace whose addresses are left out of this policy's allow rules, because including them would exceed

@@ -99,19 +99,19 @@ function select(
   withEgress = true,
 ): readonly TierInfo[] {
   const out: TierInfo[] = [];
-  // Shed policies must not cost one kernel rule per endpoint. After one that denies everything, the other policies are
+  // Rejected policies must not cost one kernel rule per endpoint. After one that denies everything, the other policies are
   // unreachable. Of those without rules, one per tier is enough to isolate the endpoint.
   const isReachable = { ingress: true, egress: withEgress };
   const listOf = ({ policies }: OrderedTier, direction: "ingress" | "egress"): PolicyID[] => {
     const ids: PolicyID[] = [];
-    let hasShed = false;
+    let hasRejected = false;
     for (const policy of policies) {
       if (!isReachable[direction] || !predicate(policy) || !policy.appliesTo(direction)) continue;
       if (policy.overload !== undefined) {
         const rules = direction === "ingress" ? policy.value?.inbound_rules : policy.value?.outbound_rules;
         const denies = rules?.some(mayDeny);
-        if (isStaged(policy.id) || (hasShed && !denies)) continue;
-        hasShed = true;
+        if (isStaged(policy.id) || (hasRejected && !denies)) continue;
+        hasRejected = true;
         isReachable[direction] = !denies;
       }
       ids.push(policy.id);

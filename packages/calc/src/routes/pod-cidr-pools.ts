@@ -79,7 +79,7 @@ const POOL_DEFAULTS = {
 } as const;
 
 /** One pod CIDR of a node, in canonical form. */
-export interface PodNetwork {
+export interface NodePodCidr {
   readonly family: 4 | 6;
   readonly cidr: string;
   /**
@@ -90,7 +90,7 @@ export interface PodNetwork {
 }
 
 /** Parses a Node's pod CIDRs, keeping their order. Malformed entries are skipped. */
-export function podNetworks(podCidrs: readonly string[] = []): PodNetwork[] {
+export function podNetworks(podCidrs: readonly string[] = []): NodePodCidr[] {
   // Pod CIDRs come from the Node's status, which is not validated, so the value may not be an array.
   if (!Array.isArray(podCidrs)) return [];
   return podCidrs.flatMap((text) => {

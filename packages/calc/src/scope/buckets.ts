@@ -53,12 +53,12 @@ export class Buckets {
 
   /** Returns the KVs of each bucket, profiles first. A bucket that has not been invalidated gives the same array. */
   lists(kvAt: (path: string) => KV | undefined): (readonly KV[])[] {
-    return this.#buckets.flat().map((bucket) => (bucket.kvs ??= listOf(bucket.paths, kvAt)));
+    return this.#buckets.flat().map((bucket) => (bucket.kvs ??= existingKvs(bucket.paths, kvAt)));
   }
 }
 
 /** Returns the existing KVs of some keys, in the order of sending. */
-export function listOf(paths: Iterable<string>, kvAt: (path: string) => KV | undefined): readonly KV[] {
+export function existingKvs(paths: Iterable<string>, kvAt: (path: string) => KV | undefined): readonly KV[] {
   const sorted = [...paths].map((path) => ({ path, rank: classOf(path) }));
   sorted.sort((a, b) => a.rank - b.rank || compareStrings(a.path, b.path));
   return sorted.map(({ path }) => kvAt(path)).filter((kv) => kv !== undefined);

@@ -15,17 +15,17 @@ const MAX_GROUP_SIZE = 32;
 const HASH_BITS = 32;
 
 /** Everything that the graph reads of a remote workload, except its addresses and node. */
-export type PeerIdentity = Omit<PeerGroup, "nets" | "hosts">;
+export type PeerGroupIdentity = Omit<PeerGroup, "nets" | "hosts">;
 
 class Group implements KV {
   readonly path: string;
-  readonly identity: PeerIdentity;
+  readonly identity: PeerGroupIdentity;
   readonly workloads: readonly KV[];
   readonly revision: string;
   readonly updateType = "updated";
   #value: PeerGroup | undefined;
 
-  constructor(path: string, identity: PeerIdentity, workloads: readonly KV[], revision: string) {
+  constructor(path: string, identity: PeerGroupIdentity, workloads: readonly KV[], revision: string) {
     this.path = path;
     this.identity = identity;
     this.workloads = workloads;
@@ -50,13 +50,13 @@ export class PeerGrouper {
   readonly #splitSizes = new Map<string, number>();
   readonly #maxSize: number;
   /** The identity that was last hashed. A list has the replicas of a workload in a row. */
-  #last: { readonly identity?: PeerIdentity; readonly path: string } = { path: "" };
+  #last: { readonly identity?: PeerGroupIdentity; readonly path: string } = { path: "" };
 
   constructor(maxSize: number = MAX_GROUP_SIZE) {
     this.#maxSize = maxSize;
   }
 
-  identityAt(path: string): PeerIdentity | undefined {
+  identityAt(path: string): PeerGroupIdentity | undefined {
     return this.#groups.get(path)?.identity;
   }
 
@@ -75,7 +75,7 @@ export class PeerGrouper {
     return [...changed];
   }
 
-  #count(identity: PeerIdentity, workload: KV, change: 1 | -1, changed: Set<string>): void {
+  #count(identity: PeerGroupIdentity, workload: KV, change: 1 | -1, changed: Set<string>): void {
     const take = (path: string): readonly KV[] => {
       if (this.#splitSizes.delete(path)) return [...take(`${path}0`), ...take(`${path}1`)];
       const workloads = this.#groups.get(path)?.workloads ?? [];
@@ -104,12 +104,12 @@ export class PeerGrouper {
 }
 
 /** Returns the node in the path of a workload endpoint. */
-export function nodeOf(path: string): string {
+export function nodeOfPath(path: string): string {
   return must(path.split("/", 5)[4], "the host of a workload");
 }
 
 /** Returns the path of the group that has all workloads of an identity, unless they are too many. */
-function rootPathOf(identity: PeerIdentity): string {
+function rootPathOf(identity: PeerGroupIdentity): string {
   const hash = btoa(hashValue("", identity)).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
   return formatKey({ type: "PeerGroup", name: `${hash}.` });
 }
@@ -123,7 +123,7 @@ function netsOf(kv: KV | undefined): readonly string[] {
 }
 
 /** Returns undefined for a workload without addresses, because it adds no IP set member. */
-function identityOf(kv: KV | undefined): PeerIdentity | undefined {
+function identityOf(kv: KV | undefined): PeerGroupIdentity | undefined {
   const endpoint = kv?.value as WorkloadEndpoint | undefined;
   if (!endpoint?.ipv4_nets?.length && !endpoint?.ipv6_nets?.length) return undefined;
   return {
@@ -138,6 +138,6 @@ function identityOf(kv: KV | undefined): PeerIdentity | undefined {
 function valueOf({ identity, workloads }: Group): PeerGroup {
   const entries = workloads
     .toSorted((a, b) => compareStrings(a.path, b.path))
-    .flatMap((workload) => netsOf(workload).map((net) => ({ net, host: nodeOf(workload.path) })));
+    .flatMap((workload) => netsOf(workload).map((net) => ({ net, host: nodeOfPath(workload.path) })));
   return { ...identity, nets: entries.map(({ net }) => net), hosts: entries.map(({ host }) => host) };
 }

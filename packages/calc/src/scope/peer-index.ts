@@ -4,7 +4,7 @@ import { compareLabel, Op, Selector } from "@bulrush/selector";
 import { IndexedItem, IndexedSelector } from "../labels/indexed.ts";
 import { LabelIndex } from "../labels/label-index.ts";
 import { makeLabelSet } from "../labels/label-set.ts";
-import type { ProfileLabels } from "../labels/profile-labels.ts";
+import type { ProfileLabelIndex } from "../labels/profile-labels.ts";
 import { ALL_SELECTOR } from "../sets/ip-set-spec.ts";
 import { type Dependency, type Topic, type Topics, type TopicSpec } from "./topics.ts";
 
@@ -62,7 +62,7 @@ export class PeerIndex {
   readonly #costs = new Map<string, number>();
 
   /** @param maxSelectors The number of selectors that are matched exactly for one namespace. */
-  constructor(topics: Topics, profiles: ProfileLabels, maxSelectors: number) {
+  constructor(topics: Topics, profiles: ProfileLabelIndex, maxSelectors: number) {
     this.#topics = topics;
     this.#maxSelectors = maxSelectors;
     this.#index = new LabelIndex(

@@ -4,7 +4,7 @@ import { type Selector, tryParseSelector } from "@bulrush/selector";
 import { IndexedItem, IndexedSelector } from "../labels/indexed.ts";
 import { LabelIndex } from "../labels/label-index.ts";
 import { makeLabelSet } from "../labels/label-set.ts";
-import type { ProfileLabels } from "../labels/profile-labels.ts";
+import type { ProfileLabelIndex } from "../labels/profile-labels.ts";
 import { FREE_TERMS } from "../policy/policy-state.ts";
 import { ALL_SELECTOR } from "../sets/ip-set-spec.ts";
 import { type Selectable, widen } from "./peer-index.ts";
@@ -50,7 +50,7 @@ export class PolicyIndex {
   readonly #costs = new Map<string, number>();
 
   /** @param maxSelectors The number of selectors that are matched exactly for one namespace. */
-  constructor(topics: Topics, profiles: ProfileLabels, topicOf: (tag: string) => TopicSpec, maxSelectors: number) {
+  constructor(topics: Topics, profiles: ProfileLabelIndex, topicOf: (tag: string) => TopicSpec, maxSelectors: number) {
     this.#maxSelectors = maxSelectors;
     this.#index = new LabelIndex(
       ({ tag }, { topic }, sign) => (sign > 0 ? topics.link(topic, topicOf(tag)) : topics.unlink(topic, topicOf(tag))),

@@ -3,9 +3,9 @@ import { NAMESPACE_LABEL, type PeerGroup, sameValue } from "@bulrush/model";
 import type { KV } from "@bulrush/proto";
 import type { Claims } from "../domains/claims.ts";
 import { PodAddresses } from "../domains/pod-addresses.ts";
-import { termsOf, termText } from "../domains/service-backends.ts";
+import { splitSelectorText, termText } from "../domains/service-backends.ts";
 import { addToBag, type Bag, forEachIn, removeFromBag } from "../labels/bag.ts";
-import { addressOf } from "../sets/nets.ts";
+import { addressOfNet } from "../sets/nets.ts";
 
 /**
  * Reduces peer groups to what rules with domain names need. A reduced group has only its namespace and the labels that
@@ -52,7 +52,7 @@ export class ReducedGroups {
 
   /** Adds or removes a Service's selector. Returns the paths that need a `refresh`. */
   countSelector({ namespace = "", selector = "" }: Partial<Claims>, change: 1 | -1): string[] {
-    const changed = termsOf(selector).filter((term) => this.#count(`${namespace} ${term}`, change));
+    const changed = splitSelectorText(selector).filter((term) => this.#count(`${namespace} ${term}`, change));
     const paths: string[] = [];
     if (changed.length > 0) forEachIn(this.#pathsByNamespace.get(namespace), (path) => paths.push(path));
     return paths;
@@ -85,7 +85,7 @@ export class ReducedGroups {
     const selectedLabels = group.labels.entries().filter((label) => this.#uses.has(`${namespace} ${termText(label)}`));
     const labels = new Map(selectedLabels);
     if (labels.size > 0) labels.set(NAMESPACE_LABEL, namespace);
-    else if (!nets.some((net) => this.#addresses.isUncovered(addressOf(net)))) return undefined;
+    else if (!nets.some((net) => this.#addresses.isUncovered(addressOfNet(net)))) return undefined;
     return { labels, profile_ids: [], nets, hosts, reduced: true, ...(spoofs && { spoofs }) };
   }
 }

@@ -15,7 +15,7 @@ import {
 import type { KV, ScopeRequest } from "@bulrush/proto";
 import { claimsOf } from "../domains/claims.ts";
 import { makeLabelSet } from "../labels/label-set.ts";
-import { ProfileLabels } from "../labels/profile-labels.ts";
+import { ProfileLabelIndex } from "../labels/profile-labels.ts";
 import { type GraphStats, StatsCollector } from "../passthrough/stats.ts";
 import { Dependencies } from "./dependencies.ts";
 import { PeerGrouper } from "./peer-grouper.ts";
@@ -70,7 +70,7 @@ export class ScopeIndex {
   readonly #options: ScopeIndexOptions;
   readonly #kvs = new Map<string, KV>();
   readonly #pathsByTag = new Map<string, Set<string>>();
-  readonly #profiles = new ProfileLabels();
+  readonly #profiles = new ProfileLabelIndex();
   readonly #stats = new StatsCollector(this.#profiles);
   readonly #groups: PeerGrouper;
   readonly #topics: Topics;

@@ -2,7 +2,7 @@ import { addCount, addMember, getOrInsert } from "@bulrush/base";
 import { formatKey } from "@bulrush/model";
 import type { KV } from "@bulrush/proto";
 import { addToBag, type Bag, forEachIn, removeFromBag } from "../labels/bag.ts";
-import { Buckets, listOf } from "./buckets.ts";
+import { Buckets, existingKvs } from "./buckets.ts";
 
 /** The number of keys from which the sizes of buckets, and of small and large topics, are derived. */
 const BUCKET_SIZE = 80;
@@ -334,7 +334,7 @@ export class Topics {
     const { buckets, paths } = topic;
     const kvAt = (path: string): KV | undefined => this.#sendable(path);
     // Most topics are small and have one subscriber, so their buckets would only use memory.
-    if (paths.size <= this.#smallSize) return [listOf(paths.keys(), kvAt)];
+    if (paths.size <= this.#smallSize) return [existingKvs(paths.keys(), kvAt)];
     const fits = buckets !== undefined && paths.size <= 2 * buckets.capacity;
     topic.buckets = fits ? buckets : new Buckets([...paths.keys()], this.#bucketSize);
     return topic.buckets.lists(kvAt);

@@ -5,10 +5,10 @@ import type { Selector } from "@bulrush/selector";
 import { hasMatch, IndexedItem, IndexedSelector } from "../labels/indexed.ts";
 import { LabelIndex } from "../labels/label-index.ts";
 import { type LabelSet, mergeLabelSets } from "../labels/label-set.ts";
-import type { ProfileLabels } from "../labels/profile-labels.ts";
+import type { ProfileLabelIndex } from "../labels/profile-labels.ts";
 import type { ActiveIpSet } from "./active-ip-set.ts";
 import { type IpSetSpec, type NamedPortSetSpec, portProtocol, type ServiceSetSpec } from "./ip-set-spec.ts";
-import { addressOf, NO_NETS } from "./nets.ts";
+import { addressOfNet, NO_NETS } from "./nets.ts";
 
 export const NO_PORTS: readonly EndpointPort[] = [];
 
@@ -134,7 +134,7 @@ export class MemberIndex {
   /** The number of times that a selector has gained or lost a network set with domain names. */
   domainChanges = 0;
 
-  constructor(profiles: ProfileLabels) {
+  constructor(profiles: ProfileLabelIndex) {
     this.#index = new LabelIndex((selector, item, sign) => this.#onMatch(selector, item, sign), this.#items, profiles);
   }
 
@@ -356,7 +356,7 @@ function portMembers(
     if (!spec.names.has(port.name)) continue;
     const protocol = portProtocol(port.protocol);
     if (protocol === undefined || (spec.protocol !== "any" && spec.protocol !== protocol)) continue;
-    for (const net of nets) out.add(`${addressOf(net)},${protocol}:${port.port}`);
+    for (const net of nets) out.add(`${addressOfNet(net)},${protocol}:${port.port}`);
   }
   return out;
 }

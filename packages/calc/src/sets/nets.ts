@@ -34,7 +34,7 @@ export function hostNets(...lists: readonly (readonly string[])[]): readonly str
 }
 
 /** Returns the address of a /32 or /128 CIDR. */
-export function addressOf(net: string): string {
+export function addressOfNet(net: string): string {
   return net.slice(0, net.indexOf("/"));
 }
 

@@ -1,4 +1,4 @@
-import { entriesOf, type FieldSchema } from "../field.ts";
+import { objectEntries, type FieldSchema } from "../field.ts";
 import { attempt, InvalidValue, MALFORMED } from "../invalid-value.ts";
 import { parseSetting, readsDatastore } from "../load.ts";
 import type { Setting } from "../setting.ts";
@@ -56,7 +56,7 @@ const BY_LOWERCASE_NAME = new Map(Object.entries<Setting>(FELIX_TABLE).map(([nam
  */
 export function felixParametersOf(resource: FelixResource): ReadonlyMap<string, string> {
   const parameters = new Map<string, string>();
-  if (attempt(() => entriesOf(resource.spec ?? {})) instanceof InvalidValue)
+  if (attempt(() => objectEntries(resource.spec ?? {})) instanceof InvalidValue)
     for (const { name, reload } of FELIX_FIELDS.values()) if (reload) parameters.set(name, `${MALFORMED}spec`);
   for (const { name, value, text } of assignments(resource))
     if (text !== "" && SETTING_NAME.test(name))
@@ -124,7 +124,7 @@ export function isSettingAnnotation(key: string): boolean {
 }
 
 function propertiesOf(value: unknown): [string, unknown][] {
-  const entries = attempt(() => entriesOf(value ?? {}));
+  const entries = attempt(() => objectEntries(value ?? {}));
   return entries instanceof InvalidValue ? [] : entries;
 }
 

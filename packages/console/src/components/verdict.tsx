@@ -15,7 +15,7 @@ import { useGraph } from "../graph/use-graph.ts";
 import { GraphBar } from "./graph-bar.tsx";
 
 /** Renders the current verdict of a flow. Shows none while the manager cannot confirm it. */
-export function Explanation({ flow }: { readonly flow: FlowInput }): JSX.Element {
+export function ExplanationView({ flow }: { readonly flow: FlowInput }): JSX.Element {
   const query = useGraph("explain", flow);
   const result = query.error === undefined ? query.value?.result : undefined;
   return (
@@ -134,7 +134,7 @@ function Steps({ steps }: { readonly steps: readonly ExplainStep[] }): JSX.Eleme
 }
 
 /** Renders a verdict and the rule or default action that decided it, with a link to its policy. */
-export function Decision({
+export function DecisionView({
   verdict,
   by,
   policy,
@@ -150,7 +150,7 @@ export function Decision({
 
 function Decided({ outcome }: { readonly outcome: Outcome & Pick<SideVerdict, "isolatedBy"> }): JSX.Element {
   const isolating = outcome.by !== undefined && outcome.isolatedBy?.length === 1 ? outcome.isolatedBy[0] : undefined;
-  return <Decision verdict={outcome.verdict} by={decidedBy(outcome)} policy={isolating ?? outcome.policy} />;
+  return <DecisionView verdict={outcome.verdict} by={decidedBy(outcome)} policy={isolating ?? outcome.policy} />;
 }
 
 /** Links to a policy's entry on the Policies page. Profiles and default actions have no entry. */

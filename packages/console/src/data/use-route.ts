@@ -4,13 +4,13 @@ import { useEffect, useState } from "preact/hooks";
 export const PAGES = ["map", "flows", "policies", "explain", "fleet"] as const;
 export type Page = (typeof PAGES)[number] | "node";
 
-export interface Route {
+export interface PageRoute {
   readonly page: Page;
   /** The page's parameters. They are part of the URL so that users can share links. */
   readonly query: URLSearchParams;
 }
 
-export function parseRoute(hash: string): Route {
+export function parseRoute(hash: string): PageRoute {
   const [name = "", query = ""] = hash.replace(/^#\/?/, "").split("?", 2);
   const page = [...PAGES, "node" as const].find((known) => known === name) ?? "map";
   return { page, query: new URLSearchParams(query) };
@@ -28,7 +28,7 @@ export function changedHash(changes: Readonly<Record<string, string>>): string {
   return routeHash(page, { ...Object.fromEntries(query), ...changes });
 }
 
-export function useRoute(): Route {
+export function useRoute(): PageRoute {
   const [hash, setHash] = useState(location.hash);
   useEffect(() => {
     const onHashChange = (): void => setHash(location.hash);

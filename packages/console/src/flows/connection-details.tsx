@@ -12,19 +12,28 @@ import type { JSX } from "preact";
 import { GraphBar } from "../components/graph-bar.tsx";
 import { NodeLink } from "../components/node-link.tsx";
 import { useModule } from "../components/use-module.ts";
-import { Decision, PolicyLink } from "../components/verdict.tsx";
+import { DecisionView, PolicyLink } from "../components/verdict.tsx";
 import { formatPolicyKinds, formatQuantity, formatTime } from "../data/format.ts";
 import { routeHash } from "../data/use-route.ts";
 import { type FlowInput, flowInput } from "../graph/flow-input.ts";
 import { useGraph } from "../graph/use-graph.ts";
 import { DenialHistory } from "./denial-history.tsx";
-import { decidingFlow, endText, isBlocked, isFixed, portText, type Status, STATUSES, statusOf } from "./status.ts";
+import {
+  decidingFlow,
+  endText,
+  isBlocked,
+  isFixed,
+  portText,
+  type TrafficStatus,
+  STATUSES,
+  statusOf,
+} from "./status.ts";
 
 const BASELINE_TIER = "kube-baseline";
 /** The order of every Kubernetes NetworkPolicy within the default tier. */
 const NETWORK_POLICY_ORDER = 1000;
 
-export function StatusTag({ status }: { readonly status: Status }): JSX.Element {
+export function StatusTag({ status }: { readonly status: TrafficStatus }): JSX.Element {
   return <span class={`tag ${STATUSES[status].tone}`}>{STATUSES[status].text}</span>;
 }
 
@@ -134,7 +143,7 @@ function UnreachedSide({ flow }: { readonly flow: RecordedFlow }): JSX.Element {
 function RecordedDecision({ decision }: { readonly decision: FlowDecision }): JSX.Element {
   return (
     <>
-      <Decision {...decision} /> {decision.by === "" && "(cause unknown)"}
+      <DecisionView {...decision} /> {decision.by === "" && "(cause unknown)"}
     </>
   );
 }

@@ -10,13 +10,13 @@ export const STATUSES = {
   allowed: { text: "allowed", mark: "", tone: "good" },
   unused: { text: "permitted, unused", mark: "○ ", tone: "" },
 } as const;
-export type Status = keyof typeof STATUSES;
+export type TrafficStatus = keyof typeof STATUSES;
 
 const ORDER = Object.keys(STATUSES);
 /** A denial without an attempt for this long is idle, as in `FlowDenial`. */
 const IDLE_MS = 300_000;
 
-export function byUrgency(a: { readonly status: Status }, b: { readonly status: Status }): number {
+export function byUrgency(a: { readonly status: TrafficStatus }, b: { readonly status: TrafficStatus }): number {
   return ORDER.indexOf(a.status) - ORDER.indexOf(b.status);
 }
 
@@ -31,7 +31,7 @@ export function decidingFlow({ latest, sides, flows, answered }: Connection): Re
 }
 
 /** Returns the status of a connection. A denial has its current status, even if an earlier period is selected. */
-export function statusOf(connection: Connection): Status {
+export function statusOf(connection: Connection): TrafficStatus {
   const flow = decidingFlow(connection);
   if (isDenied(flow)) {
     // A large answer has the state of only its first denials.

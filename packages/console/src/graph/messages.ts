@@ -15,9 +15,9 @@ export type Queries = Pick<LoadedGraph, "explain" | "permitted" | "policies" | "
 export type WorkerResponse =
   | { readonly type: "progress"; readonly text: string }
   | { readonly type: "failed"; readonly message: string }
-  | ({ readonly type: "result" } & Answer<unknown>);
+  | ({ readonly type: "result" } & GraphAnswer<unknown>);
 
-export interface Answer<Result> {
+export interface GraphAnswer<Result> {
   readonly result: Result;
   readonly snapshot: LoadedSnapshot;
   /** Whether the manager has a newer snapshot, which the worker will load shortly. */

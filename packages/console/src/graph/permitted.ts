@@ -1,6 +1,6 @@
 import {
   computeConnectivity,
-  type Connection,
+  type PermittedConnection,
   isAllTraffic,
   type Peer,
   samplePacket,
@@ -49,7 +49,7 @@ export function listPermitted(explainer: Explainer, namespace: string): Permitte
 }
 
 /** Splits a connection by protocol and port range, because a different rule may allow each. */
-function split({ traffic, isPartial, example }: Connection): Pick<Permitted, "traffic" | "example">[] {
+function split({ traffic, isPartial, example }: PermittedConnection): Pick<Permitted, "traffic" | "example">[] {
   if (isAllTraffic(traffic)) return [{ traffic, example: flowInput(example) }];
   const { source, destination, ipVersion = 4 } = example;
   return traffic

@@ -3,7 +3,7 @@ import { compareOrders, compareTiers, type DataplaneState, isStaged, policyIdTex
 import type { Policy, PolicyKey, Rule, Tier, Update } from "@bulrush/model";
 import type { TierInfo } from "@bulrush/proto";
 import { isKubernetesPolicy } from "@bulrush/verdict";
-import { formatRule, formatSelector } from "./rule-text.ts";
+import { formatPolicyRule, formatSelector } from "./rule-text.ts";
 
 /** A tier with its policies in evaluation order. Plain data, so that the worker can post it to the page. */
 export interface ListedTier {
@@ -65,7 +65,7 @@ function toListedPolicy(key: PolicyKey, value: Policy, endpointNames: readonly s
   const isKubernetes = isKubernetesPolicy(policyIdText(key));
   const types = (value.types ?? []).map((type) => type.toLowerCase());
   const rules = (direction: string, list: readonly Rule[]): readonly string[] | null =>
-    types.length === 0 || types.includes(direction) ? list.map((rule) => formatRule(rule, isKubernetes)) : null;
+    types.length === 0 || types.includes(direction) ? list.map((rule) => formatPolicyRule(rule, isKubernetes)) : null;
   return {
     id: policyIdText(key),
     order: value.order ?? null,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Rule } from "@bulrush/model";
-import { formatRule } from "./rule-text.ts";
+import { formatPolicyRule } from "./rule-text.ts";
 
 const CASES: readonly (readonly [Rule, string])[] = [
   [{}, "allow"],
@@ -28,5 +28,5 @@ const CASES: readonly (readonly [Rule, string])[] = [
 ];
 
 test("formatRule() includes every match condition", () => {
-  for (const [rule, text] of CASES) assert.equal(formatRule(rule), text);
+  for (const [rule, text] of CASES) assert.equal(formatPolicyRule(rule), text);
 });

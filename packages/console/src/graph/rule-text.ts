@@ -27,7 +27,7 @@ export function formatSelector(selector = "", isKubernetes = false): string {
 }
 
 /** Formats a policy rule as one line, such as `allow tcp from app == 'web' to ports 80, 443`. */
-export function formatRule(rule: FormattedRule, isKubernetes = false): string {
+export function formatPolicyRule(rule: FormattedRule, isKubernetes = false): string {
   const action = rule.action === undefined || rule.action === "" ? "allow" : rule.action;
   const parts: string[] = [action === "next-tier" ? "pass" : action];
   if (rule.ip_version !== undefined) parts.push(`IPv${rule.ip_version}`);

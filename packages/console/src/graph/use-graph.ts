@@ -1,9 +1,9 @@
 import { useState } from "preact/hooks";
 import { authHeaders } from "../data/token.ts";
 import { type Polled, useRepeated } from "../data/use-polled.ts";
-import type { Answer, Queries, WorkerRequest, WorkerResponse } from "./messages.ts";
+import type { GraphAnswer, Queries, WorkerRequest, WorkerResponse } from "./messages.ts";
 
-export interface GraphQuery<Result> extends Polled<Answer<Result>> {
+export interface GraphQuery<Result> extends Polled<GraphAnswer<Result>> {
   /** Set while a snapshot is loading. */
   readonly progress: string | undefined;
 }
@@ -22,7 +22,7 @@ export function useGraph<Name extends keyof Queries, Result = ReturnType<Queries
 ): GraphQuery<Result> {
   const [progress, setProgress] = useState<string>();
   const key = input === undefined ? undefined : JSON.stringify([type, input]);
-  const polled = useRepeated<Answer<Result>>(key, pauseMs, async (_, last) => {
+  const polled = useRepeated<GraphAnswer<Result>>(key, pauseMs, async (_, last) => {
     const request = { type, input, headers: authHeaders(), knownAtMs: last?.snapshot.atMs };
     const answer = await ask(request, setProgress).finally(() => setProgress(undefined));
     return { ...answer, result: (answer.result ?? last?.result) as Result };
@@ -30,9 +30,9 @@ export function useGraph<Name extends keyof Queries, Result = ReturnType<Queries
   return { ...polled, progress };
 }
 
-function ask(request: WorkerRequest, onProgress: (text: string) => void): Promise<Answer<unknown>> {
+function ask(request: WorkerRequest, onProgress: (text: string) => void): Promise<GraphAnswer<unknown>> {
   const target = (worker ??= new Worker("graph-worker.js", { type: "module" }));
-  const { promise, resolve, reject } = Promise.withResolvers<Answer<unknown>>();
+  const { promise, resolve, reject } = Promise.withResolvers<GraphAnswer<unknown>>();
   const onError = (): void => {
     target.terminate();
     worker = undefined;

@@ -1,8 +1,8 @@
 /** Turns traffic into boxes and edges. The result never depends on counts or times. */
 import { compareStrings } from "@bulrush/base";
 import { formatCount } from "../data/format.ts";
-import { byUrgency, type Status, STATUSES } from "../flows/status.ts";
-import type { End, MapLink } from "./links.ts";
+import { byUrgency, type TrafficStatus, STATUSES } from "../flows/status.ts";
+import type { LinkEnd, MapLink } from "./links.ts";
 
 export interface Box {
   readonly id: string;
@@ -16,7 +16,7 @@ export interface Box {
 }
 
 export interface Edge {
-  readonly status: Status;
+  readonly status: TrafficStatus;
   readonly source: Box;
   readonly target: Box;
   readonly links: readonly MapLink[];
@@ -85,11 +85,11 @@ function edgesOf(links: readonly MapLink[], namespace: string): Edge[] {
   });
 }
 
-function idOf({ namespace, name }: End): string {
+function idOf({ namespace, name }: LinkEnd): string {
   return namespace ? `${namespace}/${name}` : name;
 }
 
-function boxOf(end: End, mapNamespace: string, hasBoxPerServer = false): Box {
+function boxOf(end: LinkEnd, mapNamespace: string, hasBoxPerServer = false): Box {
   const { kind, name, namespace = "" } = end;
   if (kind === "server" && hasBoxPerServer) return { id: `server:${name}`, kind: "outside", name, note: "" };
   if (kind !== "workload" && kind !== "namespace") return { id: kind, kind: "outside", name: OUTSIDE[kind], note: "" };

@@ -3,7 +3,7 @@ import { PagedList } from "../components/paged.tsx";
 import { formatPolicyKinds, formatTime } from "../data/format.ts";
 import { changedHash } from "../data/use-route.ts";
 import { DenialHistory } from "../flows/denial-history.tsx";
-import { decidingFlow, type Status } from "../flows/status.ts";
+import { decidingFlow, type TrafficStatus } from "../flows/status.ts";
 import { ALL_NAMESPACES, NO_SELECTION } from "../flows/use-flows.ts";
 import { type Edge, edgeId, edgeLabel, pairId } from "./build-map.ts";
 
@@ -17,7 +17,7 @@ interface Props {
 
 /** Lists the map's denials with their causes, the current ones first and apart from the others. */
 export function Denials({ edges, elsewhere, isCurrent }: Props): JSX.Element {
-  const edgesWith = (status: Status): Edge[] => edges.filter((edge) => edge.status === status);
+  const edgesWith = (status: TrafficStatus): Edge[] => edges.filter((edge) => edge.status === status);
   return (
     <>
       {!isCurrent && <p>New flows are not arriving, so this map may miss current denials.</p>}

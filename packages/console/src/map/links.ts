@@ -4,10 +4,10 @@ import { parseAddress } from "@bulrush/ip";
 import { matchesDomain } from "@bulrush/model";
 import { type Connection, connectionsOf, type FlowPeer, type RecordedFlow } from "@bulrush/proto/flows";
 import { inNets } from "@bulrush/verdict";
-import { connectionId, portText, type Status, statusOf } from "../flows/status.ts";
+import { connectionId, portText, type TrafficStatus, statusOf } from "../flows/status.ts";
 import type { Permitted } from "../graph/permitted.ts";
 
-export interface End {
+export interface LinkEnd {
   /** A `namespace` stands for pods of which only the namespace is known. */
   readonly kind: "workload" | "namespace" | "node" | "api" | "client" | "server" | "unknown";
   readonly name: string;
@@ -17,9 +17,9 @@ export interface End {
 /** The traffic between two ends on one port or range. It has either `connection` or `permitted`. */
 export interface MapLink {
   readonly id: string;
-  readonly status: Status;
-  readonly source: End;
-  readonly target: End;
+  readonly status: TrafficStatus;
+  readonly source: LinkEnd;
+  readonly target: LinkEnd;
   readonly port: string;
   readonly connection?: Connection;
   readonly permitted?: Permitted;
@@ -27,7 +27,7 @@ export interface MapLink {
 
 export function observedLink(connection: Connection): MapLink {
   const { latest } = connection;
-  const endOf = (peer: FlowPeer, external: End): End => {
+  const endOf = (peer: FlowPeer, external: LinkEnd): LinkEnd => {
     const { kind, name, namespace } = peer;
     if (peer.isApiServer && kind !== "workload") return { kind: "api", name };
     if (kind === "external") return external;
@@ -45,7 +45,7 @@ export function observedLink(connection: Connection): MapLink {
 
 /** Returns the permitted traffic that no allowed flow used. A partly used range remains, as "rest of" that range. */
 export function unusedLinks(all: readonly Permitted[], flows: readonly RecordedFlow[]): MapLink[] {
-  const endOf = ({ id, kind, namespace, workload = id, cidr = id }: Peer, external: End["kind"]): End => {
+  const endOf = ({ id, kind, namespace, workload = id, cidr = id }: Peer, external: LinkEnd["kind"]): LinkEnd => {
     if (kind === "workload" || kind === "namespace") return { kind, name: workload, namespace };
     return { kind: kind === "host" ? "node" : external, name: cidr.endsWith("/0") ? "Other addresses" : cidr };
   };

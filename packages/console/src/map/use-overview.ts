@@ -9,7 +9,7 @@ import {
 } from "@bulrush/proto/flows";
 import { type Polled, useRepeated } from "../data/use-polled.ts";
 import { fetchFlows } from "../flows/fetch-flows.ts";
-import { isRoutine, type Status, statusOf } from "../flows/status.ts";
+import { isRoutine, type TrafficStatus, statusOf } from "../flows/status.ts";
 import { ALL_NAMESPACES, periodStartMs } from "../flows/use-flows.ts";
 
 const SAMPLE_SIZE = 100;
@@ -59,7 +59,7 @@ function chooseMap(mostDenied: string | undefined, traffic: FlowRecord | undefin
   return namespace === undefined ? null : { namespace };
 }
 
-function namespacesWith(status: Status, sample: FlowRecord | undefined): string[] {
+function namespacesWith(status: TrafficStatus, sample: FlowRecord | undefined): string[] {
   const connections = connectionsOf(sample?.flows ?? []);
   return rankNamespaces(connections.filter((each) => statusOf(each) === status && !isRoutine(each)));
 }

@@ -3,7 +3,7 @@ import { useLayoutEffect, useState } from "preact/hooks";
 import { routeHash } from "../data/use-route.ts";
 import type { FlowInput } from "../graph/flow-input.ts";
 import { useGraph } from "../graph/use-graph.ts";
-import { Explanation } from "../components/verdict.tsx";
+import { ExplanationView } from "../components/verdict.tsx";
 
 const FIELDS: readonly (readonly [keyof FlowInput, label: string, hint: string])[] = [
   ["from", "From", "namespace/pod or address"],
@@ -70,7 +70,7 @@ export function ExplainPage({ query }: Props): JSX.Element {
           Explain
         </button>
       </form>
-      {hasFlow && <Explanation key={submissions} flow={submitted} />}
+      {hasFlow && <ExplanationView key={submissions} flow={submitted} />}
     </>
   );
 }

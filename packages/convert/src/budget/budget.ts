@@ -35,7 +35,7 @@ export const DEFAULT_BUDGET: Budget = {
 export const BUDGET_VARIABLE = "BULRUSH_BUDGET";
 
 /** The use of one count: an amount, or the IDs of things that count once however many objects use them. */
-export type Use = number | readonly string[];
+export type BudgetUse = number | readonly string[];
 
 /** The use of each count by one version of an object. */
 export type Charge = Readonly<Record<Exclude<Count, "sets">, number>> & {

@@ -17,7 +17,7 @@ import {
   memoryChargeOf,
   nearBudgetIssues,
   overBudgetIssue,
-  type Use,
+  type BudgetUse,
 } from "./budget.ts";
 import { placeholderOf } from "./placeholder.ts";
 
@@ -54,13 +54,13 @@ interface Entry {
   /** The serialized value, from which the item is rebuilt when it starts or stops fitting. */
   packed: string;
   readonly versions: readonly Version[];
-  readonly owner: Owner;
+  readonly owner: BudgetOwner;
   /** Whether a change or deletion of the item is on its way. */
   isSuperseded?: true;
 }
 
 /** The receiver of the effects that a change to another object has on an item. */
-export interface Owner {
+export interface BudgetOwner {
   /** Receives the item or its placeholder when the item starts or stops fitting. */
   onChange(item: ConvertedItem): void;
   /** Called when the item fits again but was not retained, so that it must be set again. */
@@ -68,12 +68,12 @@ export interface Owner {
 }
 
 /** An object's demand on its namespace's budget: a charge for each version, the previous one first. */
-export interface Demand extends ItemKey {
+export interface BudgetDemand extends ItemKey {
   readonly charges: readonly Charge[];
 }
 
 /** Counts an item, which takes time in proportion to its size. Returns undefined if it is not charged. */
-export function demandOf(item: ConvertedItem): Demand | undefined {
+export function demandOf(item: ConvertedItem): BudgetDemand | undefined {
   const { kind, namespace, name } = item;
   if (!isCharged(kind)) {
     const charge = memoryChargeOf(item);
@@ -128,7 +128,7 @@ export class BudgetLedger {
    * Returns the effect of writing an object, in place of any stored item with its key, without changing the ledger: an
    * error for each count that the write increases beyond its limit, and a warning for each that ends at 80% or more.
    */
-  review(item: Demand): Issue[] {
+  review(item: BudgetDemand): Issue[] {
     const namespace = namespaceOf(item);
     const { entries, quotas } = this.#accountOf(namespace);
     const stored = entries.get(idOf(item))?.versions ?? [];
@@ -142,7 +142,7 @@ export class BudgetLedger {
   }
 
   /** Charges an added or modified item. Returns it, or its placeholder if it does not fit. */
-  set(item: ConvertedItem, owner: Owner): ConvertedItem {
+  set(item: ConvertedItem, owner: BudgetOwner): ConvertedItem {
     const demand = demandOf(item);
     if (demand === undefined) {
       // An earlier version may have been large enough to count.
@@ -191,7 +191,7 @@ export class BudgetLedger {
     );
   }
 
-  #versionsOf(item: Demand): Version[] {
+  #versionsOf(item: BudgetDemand): Version[] {
     const { kind, charges } = item;
     // An unconfirmed change ranks after the version that it replaces, so that it cannot displace that version.
     let rank = perCount(() => 0);
@@ -392,7 +392,7 @@ class Tally {
   total = 0;
   readonly #references = new Map<string, number>();
 
-  add(use: Use, sign: 1 | -1): void {
+  add(use: BudgetUse, sign: 1 | -1): void {
     if (typeof use === "number") {
       this.total += sign * use;
       return;
@@ -421,7 +421,7 @@ function perCount(valueOf: (count: Count, index: number) => number): Budget {
   return Object.fromEntries(COUNTS.map((count, index) => [count, valueOf(count, index)])) as Budget;
 }
 
-function amountOf(use: Use): number {
+function amountOf(use: BudgetUse): number {
   return typeof use === "number" ? use : use.length;
 }
 

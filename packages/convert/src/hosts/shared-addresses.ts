@@ -7,47 +7,47 @@ import { getOrInsert, setOrDelete } from "@bulrush/base";
 import { type NodeResource, sameValue, type Update } from "@bulrush/model";
 import { endpointAddresses } from "./node-endpoints.ts";
 
-interface Holder {
+interface Claimant {
   readonly addresses: readonly string[];
   readonly isLive: boolean;
   readonly createdAtMs: number;
 }
 
 export class SharedAddresses {
-  readonly #holders = new Map<string, Holder>();
-  /** The holders of each address, by node name. */
-  readonly #byAddress = new Map<string, Map<string, Holder>>();
+  readonly #claimants = new Map<string, Claimant>();
+  /** The claimants of each address, by node name. */
+  readonly #byAddress = new Map<string, Map<string, Claimant>>();
 
   /** Records an update of a Node. Returns that node, and the others for which `cededBy` may have changed. */
   set(name: string, update: Update): ReadonlySet<string> {
-    const before = this.#holders.get(name);
-    const after = holderOf(update);
+    const before = this.#claimants.get(name);
+    const after = claimantOf(update);
     const affected = new Set([name]);
     if (sameValue(before, after)) return affected;
-    setOrDelete(this.#holders, name, after);
+    setOrDelete(this.#claimants, name, after);
     const kept = new Set(after?.addresses);
     for (const address of new Set([...(before?.addresses ?? []), ...kept])) {
-      const holders = getOrInsert(this.#byAddress, address, () => new Map<string, Holder>());
-      setOrDelete(holders, name, kept.has(address) ? after : undefined);
-      if (holders.size === 0) this.#byAddress.delete(address);
-      for (const other of holders.keys()) affected.add(other);
+      const claimants = getOrInsert(this.#byAddress, address, () => new Map<string, Claimant>());
+      setOrDelete(claimants, name, kept.has(address) ? after : undefined);
+      if (claimants.size === 0) this.#byAddress.delete(address);
+      for (const other of claimants.keys()) affected.add(other);
     }
     return affected;
   }
 
   /** Returns a node's addresses that a Node with precedence also has. Nodes of equal precedence all keep an address. */
   cededBy(name: string): ReadonlySet<string> {
-    const holder = this.#holders.get(name);
-    if (holder === undefined) return new Set();
+    const claimant = this.#claimants.get(name);
+    if (claimant === undefined) return new Set();
     const isCeded = (address: string): boolean => {
       const rivals = this.#byAddress.get(address)?.values();
-      return rivals?.some((rival) => precedes(rival, holder)) ?? false;
+      return rivals?.some((rival) => precedes(rival, claimant)) ?? false;
     };
-    return new Set(holder.addresses.filter(isCeded));
+    return new Set(claimant.addresses.filter(isCeded));
   }
 }
 
-function holderOf({ value, interfaces = [], isUnreachable, createdAtMs }: Update): Holder | undefined {
+function claimantOf({ value, interfaces = [], isUnreachable, createdAtMs }: Update): Claimant | undefined {
   if (value === undefined) return undefined;
   return {
     addresses: endpointAddresses(value as NodeResource, interfaces),
@@ -56,6 +56,6 @@ function holderOf({ value, interfaces = [], isUnreachable, createdAtMs }: Update
   };
 }
 
-function precedes(a: Holder, b: Holder): boolean {
+function precedes(a: Claimant, b: Claimant): boolean {
   return a.isLive === b.isLive ? a.createdAtMs < b.createdAtMs : a.isLive;
 }

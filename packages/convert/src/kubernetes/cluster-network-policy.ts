@@ -15,7 +15,7 @@ import { normalizeCidr } from "../item/addresses.ts";
 import { derivedMetadata } from "../item/resource.ts";
 import { namespaceSelectorText, podSelectorText } from "./label-selector.ts";
 import { expandRule, joinRules, type PortMatch } from "./expand-rule.ts";
-import type { Peer } from "./merge-peers.ts";
+import type { RulePeer } from "./merge-peers.ts";
 
 const TIERS = { Admin: "kube-admin", Baseline: "kube-baseline" } as const;
 const ACTIONS = { Accept: "Allow", Deny: "Deny", Pass: "Pass" } as const;
@@ -48,7 +48,7 @@ export function convertClusterNetworkPolicy(policy: Resource): GlobalNetworkPoli
 /**
  * Converts a subject or peer to selectors. The pod selector is always set, to exclude network sets in the namespaces.
  */
-function podSelectors({ namespaces, pods }: Exhaustive<ClusterPolicySubject, WorkloadFields>): Peer {
+function podSelectors({ namespaces, pods }: Exhaustive<ClusterPolicySubject, WorkloadFields>): RulePeer {
   return {
     namespaceSelector: namespaceSelectorText((pods ? pods.namespaceSelector : namespaces) ?? {}),
     selector: podSelectorText(pods?.podSelector),
@@ -70,7 +70,7 @@ function convertRule(
   );
 }
 
-function convertPeer(peer: Exhaustive<ClusterPolicyPeer, WorkloadFields | "nodes.*, networks, domainNames">): Peer {
+function convertPeer(peer: Exhaustive<ClusterPolicyPeer, WorkloadFields | "nodes.*, networks, domainNames">): RulePeer {
   if (peer.domainNames) return { domains: peer.domainNames };
   if (peer.nodes) return { nodeSelector: namespaceSelectorText(peer.nodes) };
   return peer.networks ? { nets: peer.networks.map(normalizeCidr) } : podSelectors(peer);

@@ -1,5 +1,5 @@
 import { type Direction, type Port, RULE_COUNT_ANNOTATIONS, type RuleSpec } from "@bulrush/model";
-import { mergePeers, type Peer } from "./merge-peers.ts";
+import { mergePeers, type RulePeer } from "./merge-peers.ts";
 
 /** A numeric port range, both ends included, or the name of a port. */
 export type KubernetesPort = readonly [low: number, high: number] | string;
@@ -28,7 +28,7 @@ export function mergesPeers(peers: number, ports: number): boolean {
 export function expandRule(
   base: RuleSpec,
   direction: Direction,
-  { peers, matches }: { readonly peers: readonly Peer[]; readonly matches: readonly PortMatch[] },
+  { peers, matches }: { readonly peers: readonly RulePeer[]; readonly matches: readonly PortMatch[] },
   namespace = "",
 ): RuleSpec[] {
   const merged = mergesPeers(peers.length, matches.length) ? mergePeers(peers, namespace) : peers;

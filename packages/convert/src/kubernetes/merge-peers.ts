@@ -4,10 +4,10 @@ import type { EntityRule } from "@bulrush/model";
 import { entitySelector } from "../item/selector.ts";
 
 /** The peer of a converted rule. Only conversion sets `nodeSelector`: the schemas of Calico policies reject it. */
-export type Peer = Pick<EntityRule, "selector" | "namespaceSelector" | "nets" | "notNets" | "domains"> & {
+export type RulePeer = Pick<EntityRule, "selector" | "namespaceSelector" | "nets" | "notNets" | "domains"> & {
   readonly nodeSelector?: string;
 };
-type MergedPeer = Exhaustive<Peer, "selector, namespaceSelector, nets, notNets, domains, nodeSelector">;
+type MergedPeer = Exhaustive<RulePeer, "selector, namespaceSelector, nets, notNets, domains, nodeSelector">;
 
 /**
  * Maximum length of a selector that merges several policy peers: half of the selector parser's limit. Peers that would
@@ -20,22 +20,22 @@ const MAX_UNION_LENGTH = 524_288;
  * and selector terms is linear in the input.
  * @param namespace The policy's namespace. Empty for cluster-scoped policies.
  */
-export function mergePeers(peers: readonly MergedPeer[], namespace: string): Peer[] {
+export function mergePeers(peers: readonly MergedPeer[], namespace: string): RulePeer[] {
   const { blocks = [], names = [], nodes = [], pods = [] } = Object.groupBy(peers, kindOf);
   return [...mergeBlocks(blocks), ...mergeSelectors(pods, namespace), ...mergeNodes(nodes), ...mergeNames(names)];
 }
 
-function kindOf({ domains, nets, nodeSelector }: Peer): "blocks" | "names" | "nodes" | "pods" {
+function kindOf({ domains, nets, nodeSelector }: RulePeer): "blocks" | "names" | "nodes" | "pods" {
   if (domains) return "names";
   if (nodeSelector) return "nodes";
   return nets ? "blocks" : "pods";
 }
 
-function mergeNames(peers: readonly Peer[]): readonly Peer[] {
+function mergeNames(peers: readonly RulePeer[]): readonly RulePeer[] {
   return peers.length < 2 ? peers : [{ domains: peers.flatMap((peer) => peer.domains ?? []) }];
 }
 
-function mergeNodes(peers: readonly Peer[]): readonly Peer[] {
+function mergeNodes(peers: readonly RulePeer[]): readonly RulePeer[] {
   const nodeSelector = [...new Set(peers.map((peer) => `(${peer.nodeSelector})`))].join(" || ");
   return peers.length < 2 || nodeSelector.length > MAX_UNION_LENGTH ? peers : [{ nodeSelector }];
 }

@@ -15,7 +15,7 @@ import { normalizeCidr } from "../item/addresses.ts";
 import { derivedMetadata } from "../item/resource.ts";
 import { namespaceSelectorText, podSelectorText } from "./label-selector.ts";
 import { expandRule, joinRules, type PortMatch } from "./expand-rule.ts";
-import type { Peer } from "./merge-peers.ts";
+import type { RulePeer } from "./merge-peers.ts";
 
 type Spec = Exhaustive<
   KubernetesNetworkPolicySpec,
@@ -77,7 +77,7 @@ function convertPort({
   };
 }
 
-function convertPeer(peer: PolicyPeer): Peer {
+function convertPeer(peer: PolicyPeer): RulePeer {
   if (peer.ipBlock) {
     const nets = [normalizeCidr(peer.ipBlock.cidr)];
     const except = peer.ipBlock.except ?? [];

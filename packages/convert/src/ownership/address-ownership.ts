@@ -11,7 +11,7 @@ import {
 } from "@bulrush/model";
 import type { Problem } from "../item/problem.ts";
 import { Allocations } from "./allocations.ts";
-import { filterClaims, isRange, type Use } from "./claims.ts";
+import { filterClaims, isRange, type AddressUse } from "./claims.ts";
 import { conflictOf, isConflict } from "./conflicts.ts";
 import { type Claim, type Claimant, contest, type Decide, isGranted } from "./precedence.ts";
 
@@ -291,7 +291,7 @@ function withoutDuplicates(claims: readonly ClaimId[]): readonly ClaimId[] {
   return [...byKey.values()];
 }
 
-function claimKey(use: Use, text: string): string {
+function claimKey(use: AddressUse, text: string): string {
   return `${use} ${text}`;
 }
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { applyDefaults, type NodeResource, type Update } from "@bulrush/model";
 import { convertResources } from "../store/convert-resources.ts";
 import { withOwnedAddresses } from "./address-ownership.ts";
-import { filterClaims, type Use } from "./claims.ts";
+import { filterClaims, type AddressUse } from "./claims.ts";
 
 /** A type without optional fields. */
 type Complete<T> = T extends object ? { readonly [K in keyof T]-?: Complete<NonNullable<T[K]>> } : T;
@@ -43,7 +43,7 @@ const FIELDS: Complete<Pick<NodeResource, "spec" | "status">> = {
 };
 
 /** The use of each claim in `FIELDS`. */
-const USES: Readonly<Record<string, Use>> = {
+const USES: Readonly<Record<string, AddressUse>> = {
   "192.0.2.1/32": "node",
   "2001:db8::1/128": "node",
   "192.0.2.2/32": "node-secondary",
@@ -76,7 +76,7 @@ test("each address of a Node is a claim, and leaves every key that repeats it if
   const { updates, problems } = convertResources([applyDefaults(NODE)]);
   assert.deepEqual(problems, []);
   for (const [refused, expectedUse] of Object.entries(USES)) {
-    const uses = new Set<Use>();
+    const uses = new Set<AddressUse>();
     const values = updates.map((update) => filterClaims(update, (use, claim) => claim !== refused || !uses.add(use)));
     assert.deepEqual([...uses], [expectedUse], refused);
     assert.deepEqual(

@@ -36,9 +36,9 @@ export const USES = {
   block: "Block",
   "pod-cidr": "Pod CIDR",
 } as const;
-export type Use = keyof typeof USES;
+export type AddressUse = keyof typeof USES;
 
-export function isRange(use: Use): boolean {
+export function isRange(use: AddressUse): boolean {
   return use === "block" || use === "pod-cidr";
 }
 
@@ -46,9 +46,9 @@ export function isRange(use: Use): boolean {
  * Decides whether a claim stays in its object. `claim` is a canonical CIDR (a /32 or /128 for an address), a MAC address
  * in lower case, or a WireGuard public key.
  */
-export type ClaimFilter = (use: Use, claim: string) => boolean;
+export type ClaimFilter = (use: AddressUse, claim: string) => boolean;
 
-const HOST_CONFIG_USES: ReadonlyMap<string, Use> = new Map([
+const HOST_CONFIG_USES: ReadonlyMap<string, AddressUse> = new Map([
   ["IpInIpTunnelAddr", "tunnel"],
   ["IPv4VXLANTunnelAddr", "tunnel"],
   ["IPv6VXLANTunnelAddr", "tunnel"],
@@ -62,7 +62,7 @@ const HOST_CONFIG_USES: ReadonlyMap<string, Use> = new Map([
  */
 export function filterClaims({ isTerminating = false, key, value }: Update, filter: ClaimFilter): Value | undefined {
   if (value === undefined) return undefined;
-  const keeps = (use: Use, text: unknown): boolean => {
+  const keeps = (use: AddressUse, text: unknown): boolean => {
     const claim = typeof text === "string" && text !== "" ? canonicalClaim(use, text) : undefined;
     return claim === undefined || filter(use, claim);
   };
@@ -98,9 +98,9 @@ export function filterClaims({ isTerminating = false, key, value }: Update, filt
   }
 }
 
-type Keeps = (use: Use, text: unknown) => boolean;
+type Keeps = (use: AddressUse, text: unknown) => boolean;
 
-function canonicalClaim(use: Use, text: string): string | undefined {
+function canonicalClaim(use: AddressUse, text: string): string | undefined {
   if (use === "mac") return text.toLowerCase();
   if (use === "wireguard-key") return text;
   const cidr = parseCidr(text);
@@ -112,13 +112,13 @@ function canonicalClaim(use: Use, text: string): string | undefined {
   return canonical === text ? text : canonical;
 }
 
-function podUse(endpoint: WorkloadEndpoint, isTerminating: boolean): Use {
+function podUse(endpoint: WorkloadEndpoint, isTerminating: boolean): AddressUse {
   if (hasUnconfirmedAddresses(endpoint)) return hasEarlyAddresses(endpoint) ? "early" : "pod-annotation";
   return isTerminating ? "terminating-pod" : "pod";
 }
 
 /** A pod keeps all its addresses or none. With only some, it could send traffic that Deny rules do not match. */
-function filterWorkload(endpoint: WorkloadEndpoint, use: Use, keeps: Keeps): WorkloadEndpoint {
+function filterWorkload(endpoint: WorkloadEndpoint, use: AddressUse, keeps: Keeps): WorkloadEndpoint {
   const { ipv4_nets, ipv6_nets } = endpoint;
   const rejected = ipv4_nets.concat(ipv6_nets).filter((net) => !keeps(use, net));
   if (rejected.length === 0) return endpoint;
@@ -171,7 +171,7 @@ function filterNode(node: NodeResource, keeps: Keeps): NodeResource {
 }
 
 /** Filters the fields that `uses` lists. Each holds one claim or a list of claims. */
-function filterFields<T extends object>(object: T, keeps: Keeps, uses: { readonly [K in keyof T]?: Use }): T {
+function filterFields<T extends object>(object: T, keeps: Keeps, uses: { readonly [K in keyof T]?: AddressUse }): T {
   const entries = Object.entries(object).flatMap(([field, value]): [string, unknown][] => {
     const use = Object.hasOwn(uses, field) ? uses[field as keyof T] : undefined;
     if (use !== undefined && Array.isArray(value)) return [[field, value.filter((text) => keeps(use, text))]];

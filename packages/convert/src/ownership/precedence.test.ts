@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import type { Update } from "@bulrush/model";
-import type { Use } from "./claims.ts";
-import { type Claim, contest, type Nodes, type Outcome, PRECEDENCE, rowOf } from "./precedence.ts";
+import type { AddressUse } from "./claims.ts";
+import { type Claim, contest, type Nodes, type ClaimOutcome, PRECEDENCE, rowOf } from "./precedence.ts";
 
 interface Situation {
-  readonly use: Use;
+  readonly use: AddressUse;
   /** The node to which the address is allocated, seen from the claimant. */
   readonly allocation: "own" | "none" | "foreign";
   readonly lacksPodCidrs?: boolean;
@@ -17,8 +17,11 @@ interface Situation {
 
 const ANYWHERE = ["own", "none", "foreign"] as const;
 const NOT_FOREIGN = ["own", "none"] as const;
-const row = (use: Use, allocations: readonly Situation["allocation"][], facts: Partial<Situation> = {}): Situation[] =>
-  allocations.map((allocation) => ({ use, allocation, ...facts }));
+const row = (
+  use: AddressUse,
+  allocations: readonly Situation["allocation"][],
+  facts: Partial<Situation> = {},
+): Situation[] => allocations.map((allocation) => ({ use, allocation, ...facts }));
 
 /** The claims that count, from the strongest to the weakest. */
 const TABLE: readonly (readonly Situation[])[] = [
@@ -74,12 +77,12 @@ const NODES: Nodes = {
   hasAllocations: (node) => node === "dead-router",
 };
 
-function outcomesOf(...claims: Claim[]): Outcome[] {
+function outcomesOf(...claims: Claim[]): ClaimOutcome[] {
   contest(claims, NODES, (claim, outcome) => (claim.outcome = outcome));
   return claims.map(({ outcome }) => outcome);
 }
 
-const aloneOutcome = ({ use, allocation }: Situation): Outcome =>
+const aloneOutcome = ({ use, allocation }: Situation): ClaimOutcome =>
   allocation === "foreign" && use !== "declared" ? "tolerated" : "granted";
 
 test("the documentation has the same table", () => {

@@ -4,10 +4,10 @@
  */
 import { minOf } from "@bulrush/base";
 import type { Update } from "@bulrush/model";
-import type { Use } from "./claims.ts";
+import type { AddressUse } from "./claims.ts";
 
 export interface Row {
-  readonly uses: readonly Use[];
+  readonly uses: readonly AddressUse[];
   /** The nodes to which the address may be allocated: the claimant's own, none, or another. */
   readonly allocatedTo: readonly ("own" | "none" | "other")[];
   readonly onlyIf?: keyof RowConditions;
@@ -74,7 +74,7 @@ export interface Claimant {
   claims: readonly Claim[];
 }
 
-export type Outcome =
+export type ClaimOutcome =
   | "granted"
   /** Granted, but another node reports the address too. */
   | "shared"
@@ -93,7 +93,7 @@ export type Outcome =
 
 export interface Claim {
   readonly claimant: Claimant;
-  readonly use: Use;
+  readonly use: AddressUse;
   /** See `ClaimFilter`. */
   readonly text: string;
   /** The claim's row in {@link PRECEDENCE}, if it has one. */
@@ -102,13 +102,13 @@ export interface Claim {
   allocatedTo: string | undefined;
   /** True if the address is in a pod CIDR of the claimant's node. */
   isInPodCidr: boolean;
-  outcome: Outcome;
+  outcome: ClaimOutcome;
   /** The other party of the outcomes "shared", "lost", "yielded" and "tied". */
   rival: Claimant | undefined;
 }
 
 /** Receives the outcome of a claim, and must store it in the claim. */
-export type Decide = (claim: Claim, outcome: Outcome, rival?: Claimant) => void;
+export type Decide = (claim: Claim, outcome: ClaimOutcome, rival?: Claimant) => void;
 
 export function isGranted({ outcome }: Claim): boolean {
   return outcome === "granted" || outcome === "shared" || outcome === "tolerated";

@@ -1,6 +1,6 @@
 import { BUILT_IN_TIERS, CALICO_V3, lookupKind, type Resource } from "@bulrush/model";
 import { DEFAULT_ALLOW_PROFILE } from "../kubernetes/profile.ts";
-import { identityOf } from "./merge.ts";
+import { resourceIdentity } from "./merge.ts";
 
 /**
  * Returns the built-in resources that are missing from `present`: the three tiers, the default-allow profile, a ready
@@ -10,7 +10,7 @@ export function builtInResources(present: Iterable<Resource>): readonly Resource
   const presentIds = new Set<string>();
   let usesDefaultNamespace = false;
   for (const resource of present) {
-    presentIds.add(identityOf(resource));
+    presentIds.add(resourceIdentity(resource));
     const isNamespaced = lookupKind(resource.apiVersion, resource.kind)?.namespaced === true;
     if (isNamespaced && resource.metadata.namespace === "default") usesDefaultNamespace = true;
   }
@@ -33,5 +33,5 @@ export function builtInResources(present: Iterable<Resource>): readonly Resource
       metadata: { name: "default", labels: { "kubernetes.io/metadata.name": "default" } },
     });
   }
-  return builtIns.filter((resource) => !presentIds.has(identityOf(resource)));
+  return builtIns.filter((resource) => !presentIds.has(resourceIdentity(resource)));
 }

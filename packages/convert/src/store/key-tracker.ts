@@ -16,7 +16,7 @@ import {
 } from "@bulrush/model";
 import { unparsableFallback } from "../boundary/datastore.ts";
 import { checkSendable } from "../boundary/sendable.ts";
-import type { BudgetLedger, Owner } from "../budget/ledger.ts";
+import type { BudgetLedger, BudgetOwner } from "../budget/ledger.ts";
 import { quarantineOf } from "../budget/placeholder.ts";
 import { RECOVERY, type Validity, withoutRules } from "../fail-closed/recovery.ts";
 import { type ConvertedItem, isOverBudget, itemId, type ItemKey } from "../item/item.ts";
@@ -137,7 +137,7 @@ export class KeyTracker {
     return item.facts === undefined ? updates : updates.map((update) => ({ ...update, ...item.facts }));
   }
 
-  readonly #owner: Owner = {
+  readonly #owner: BudgetOwner = {
     onChange: (item) => {
       const id = itemId(item);
       const conversion = this.#pairsOf(item);

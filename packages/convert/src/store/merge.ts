@@ -11,7 +11,7 @@ export interface MergedManifests {
  * Returns a string that identifies a resource by API version, kind, namespace and name. Calico's API groups are
  * equivalent.
  */
-export function identityOf({ apiVersion, kind, metadata }: Resource): string {
+export function resourceIdentity({ apiVersion, kind, metadata }: Resource): string {
   const version = lookupKind(apiVersion, kind)?.apiVersion ?? apiVersion;
   return `${version} ${kind} ${metadata.namespace ?? ""}/${metadata.name}`;
 }
@@ -21,7 +21,7 @@ export function mergeManifests(files: Iterable<readonly ManifestResource[]>): Me
   const byIdentity = new Map<string, ManifestResource>();
   const problems: Problem[] = [];
   for (const entry of [...files].flat()) {
-    const identity = identityOf(entry.resource);
+    const identity = resourceIdentity(entry.resource);
     const existing = byIdentity.get(identity);
     if (existing === undefined) {
       byIdentity.set(identity, entry);

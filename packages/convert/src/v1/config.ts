@@ -1,7 +1,7 @@
 import { felixParametersOf } from "@bulrush/config";
 import type { ClusterInformationSpec, ResourceOf } from "@bulrush/model";
 import { type Converter, type KeyValue } from "./converter.ts";
-import { passThrough } from "./pass-through.ts";
+import { passThroughConverter } from "./pass-through.ts";
 
 type Parameter = readonly [name: string, value: string | undefined];
 
@@ -29,7 +29,9 @@ export function isUnscoped(resourceName: string): boolean {
  * evaluate.
  */
 export const convertFelixConfiguration: Converter = (resource, item) =>
-  isUnscoped(item.name) ? configPairs(hostnameOf(item.name), felixParametersOf(resource)) : passThrough(resource, item);
+  isUnscoped(item.name)
+    ? configPairs(hostnameOf(item.name), felixParametersOf(resource))
+    : passThroughConverter(resource, item);
 
 export const convertClusterInformation: Converter<ResourceOf<ClusterInformationSpec>> = (
   { metadata, spec },

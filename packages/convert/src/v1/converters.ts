@@ -2,7 +2,7 @@ import { type DatastoreKind, isPolicyKind } from "@bulrush/model";
 import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
 import { convertClusterInformation, convertFelixConfiguration } from "./config.ts";
 import { type Converter } from "./converter.ts";
-import { passThrough } from "./pass-through.ts";
+import { passThroughConverter } from "./pass-through.ts";
 import { convertHostEndpoint, convertNetworkSet, workloadEndpointConverter } from "./endpoints.ts";
 import { blockAffinityConverter, convertBlock, convertIPPool } from "./ipam.ts";
 import { nodeConverter } from "./node.ts";
@@ -32,12 +32,12 @@ export function converterOf(kind: DatastoreKind, { usePodCIDR = false, nodeName 
     Node: nodeConverter(usePodCIDR),
     ClusterInformation: convertClusterInformation,
     FelixConfiguration: convertFelixConfiguration,
-    BGPConfiguration: passThrough,
-    BGPPeer: passThrough,
-    BGPFilter: passThrough,
-    KubernetesEndpointSlice: passThrough,
-    KubernetesService: passThrough,
-    CalicoNodeStatus: passThrough,
+    BGPConfiguration: passThroughConverter,
+    BGPPeer: passThroughConverter,
+    BGPFilter: passThroughConverter,
+    KubernetesEndpointSlice: passThroughConverter,
+    KubernetesService: passThroughConverter,
+    CalicoNodeStatus: passThroughConverter,
   };
   // Validation has established that an item's value has the type of its kind.
   return (converters[kind] as Converter | undefined) ?? (isPolicyKind(kind) ? convertPolicy : () => []);

@@ -3,7 +3,7 @@ import type { NodeResource } from "@bulrush/model";
 import { normalizeAddress, normalizeCidr } from "../item/addresses.ts";
 import { configPairs } from "./config.ts";
 import { type Converter } from "./converter.ts";
-import { passThrough } from "./pass-through.ts";
+import { passThroughConverter } from "./pass-through.ts";
 
 const address = (text: string | undefined): string | undefined => text && normalizeAddress(text);
 
@@ -27,7 +27,7 @@ export function nodeConverter(usePodCIDR: boolean): Converter<NodeResource> {
     }).filter(([, value]) => value);
     if (wireguard.length > 0)
       pairs.push({ key: { type: "Wireguard", hostname }, value: Object.fromEntries(wireguard) });
-    pushAll(pairs, passThrough(node, item));
+    pushAll(pairs, passThroughConverter(node, item));
     if (!usePodCIDR) return pairs;
     for (const cidr of new Set(status?.podCIDRs?.map(normalizeCidr))) {
       const value = { cidr, affinity: `host:${hostname}`, allocations: [], unallocated: [], attributes: [] };

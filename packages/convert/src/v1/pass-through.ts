@@ -44,7 +44,7 @@ const USED_PARTS: Readonly<Partial<Record<DatastoreKind, UsedParts>>> = {
 const IDENTITY = ["name", "namespace", "uid", "creationTimestamp"];
 
 /** Sends the used parts of a resource under a key of its own kind. The revision is part of the update, not the value. */
-export const passThrough: Converter = (resource, { kind, namespace, name }) => {
+export const passThroughConverter: Converter = (resource, { kind, namespace, name }) => {
   const { body, hasLabels, isUsedAnnotation } = USED_PARTS[kind] ?? SPEC_ONLY;
   const { labels, annotations } = resource.metadata;
   const usedAnnotations = Object.entries(annotations ?? {}).filter(([key]) => isUsedAnnotation?.(key));

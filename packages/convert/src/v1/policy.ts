@@ -11,7 +11,7 @@ import {
   type TierSpec,
 } from "@bulrush/model";
 import { type Converter, type KeyValue } from "./converter.ts";
-import { passThrough } from "./pass-through.ts";
+import { passThroughConverter } from "./pass-through.ts";
 import { convertRules } from "./rule.ts";
 import { appliesToSelector } from "../item/selector.ts";
 import type { ExpandedRules } from "../kubernetes/expand-rule.ts";
@@ -74,5 +74,5 @@ export const convertProfile: Converter<ProfileResource> = (profile, item) => {
   const pairs: KeyValue[] = [{ key: { type: "ProfileRules", name }, value: convertRules(spec, "") }];
   const labels = sortedMap(spec.labelsToApply ?? {});
   if (labels.size > 0) pairs.push({ key: { type: "ProfileLabels", name }, value: labels });
-  return [...pairs, ...passThrough(profile, item)];
+  return [...pairs, ...passThroughConverter(profile, item)];
 };

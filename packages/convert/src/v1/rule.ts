@@ -12,7 +12,7 @@ import {
   type RuleSpec,
 } from "@bulrush/model";
 import { normalizeCidr } from "../item/addresses.ts";
-import type { Peer } from "../kubernetes/merge-peers.ts";
+import type { RulePeer } from "../kubernetes/merge-peers.ts";
 import { sortedMap } from "./sorted-map.ts";
 import { entitySelector } from "../item/selector.ts";
 
@@ -121,7 +121,7 @@ function convertRule(rule: ConvertedRule, namespace: string): Rule {
   if (typeof notICMP?.code === "number") out["!icmp_code"] = notICMP.code;
   if (source) convertSide(out, SOURCE, source, namespace);
   if (destination) convertSide(out, DESTINATION, destination, namespace);
-  const { domains, nodeSelector }: Peer = destination ?? {};
+  const { domains, nodeSelector }: RulePeer = destination ?? {};
   if (domains) out.dst_domains = [...new Set(domains.map(canonicalDomain))];
   if (nodeSelector) out.dst_node_selector = nodeSelector;
   if (http) out.http = convertHttp(http);

@@ -3,7 +3,7 @@ import { type IncomingMessage, request } from "node:http";
 import { hasCode, messageOf } from "@bulrush/base";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import { inputError } from "../errors.ts";
-import { readText } from "../fleet/admin-http.ts";
+import { readBody } from "../fleet/admin-http.ts";
 
 export const DEFAULT_SOCKET = "/var/run/calico/bulrush-agent.sock";
 /** Time for a query to the agent, including its response body, after which the query fails. */
@@ -27,7 +27,7 @@ export async function queryAgent<T>(args: Pick<Arguments, "get">, path: string):
   const timer = setTimeout(() => call.destroy(new Error(`no response within ${TIMEOUT_MS / 1000} s`)), TIMEOUT_MS);
   try {
     const [response] = (await once(call.end(), "response")) as [IncomingMessage];
-    const text = await readText(response);
+    const text = await readBody(response);
     if (response.statusCode !== 200) throw new Error(text.slice(0, 500).trim());
     return JSON.parse(text) as T;
   } catch (error) {

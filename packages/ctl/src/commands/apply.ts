@@ -21,7 +21,7 @@ import {
   reportProblems,
 } from "../input/manifests.ts";
 import { withOutputFormat } from "../output/format.ts";
-import { findConflicts } from "../store/conflicts.ts";
+import { findPoolConflicts } from "../store/conflicts.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { namedFor } from "../store/exportable.ts";
 import { findInstallation, isManagerDisabled } from "../cluster/installation.ts";
@@ -77,7 +77,7 @@ export const apply: Command = withOutputFormat({
     const permanent = new Set<string>();
     const untyped = new Set(input.resources.filter((entry) => entry.hasImpliedTypes).map(({ resource }) => resource));
     const results = await withWriter(io, async (writer, signal) => {
-      const conflicts = await findConflicts(writer, input.resources, budgetFromEnvironment(io.env), signal);
+      const conflicts = await findPoolConflicts(writer, input.resources, budgetFromEnvironment(io.env), signal);
       await reportProblems(conflicts, io);
       if (conflicts.length > 0) throw inputError("The manifests conflict with other resources: nothing was written");
       const groups = groupByDependencyOrder(input.resources.map(({ resource }) => namedFor(resource, writer.type)));

@@ -17,7 +17,7 @@ import { type Replay, replayExitCode, replayRecord, replayText } from "../diff/r
 import { applyChange, deletedNamespaces } from "../diff/state-change.ts";
 import { RECORD_OPTIONS } from "../flows/read-record.ts";
 import { NAMESPACE_OPTION, NO_FILE } from "../input/manifests.ts";
-import { type ClusterState, analysisInput } from "../input/cluster-state.ts";
+import { type EvaluatedState, analysisInput } from "../input/cluster-state.ts";
 import { EXCLUDE_OPTION } from "../input/repository.ts";
 import { printValue, withOutputFormat } from "../output/format.ts";
 import { withWriter } from "../store/with-writer.ts";
@@ -181,7 +181,7 @@ async function evaluate(args: Arguments, io: CommandIo, onProgress: (text: strin
  * Returns the cluster state with staged policies enforced. With --live, the state lacks the original policy resources,
  * so this function lists the staged policies from the datastore.
  */
-async function withStagedEnforced(cluster: ClusterState, args: Arguments, io: CommandIo): Promise<ClusterState> {
+async function withStagedEnforced(cluster: EvaluatedState, args: Arguments, io: CommandIo): Promise<EvaluatedState> {
   const isLive = args.has("live") && !args.has("prune");
   const stored = isLive
     ? await withWriter(io, (writer, signal) => listStoredPolicies(writer, signal, (kind) => kind.startsWith("Staged")))

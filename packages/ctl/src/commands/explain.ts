@@ -9,7 +9,7 @@ import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError, usageError } from "../errors.ts";
 import { ADMIN_OPTIONS } from "../fleet/admin-client.ts";
 import { type BlockedPods, readBlockedPods } from "../flow/blocked-pods.ts";
-import { type Explainer, explainerFor } from "../flow/explain-input.ts";
+import { type StateExplainer, explainerFor } from "../flow/explain-input.ts";
 import { policyReader, type SourcedVerdict, withSources } from "../flow/find-source.ts";
 import { withIdleWorkloads } from "../flow/idle-workloads.ts";
 import { namespaceOfEnds } from "../flow/kubectl-names.ts";
@@ -17,7 +17,7 @@ import { whyUnresolvable } from "../flow/name-resolution.ts";
 import { verdictRecord, verdictText } from "../flow/print-verdict.ts";
 import { namedNamespaces, unreadEndProblem, withUnread } from "../flow/unread-ends.ts";
 import { readLines } from "../input/lines.ts";
-import { type ClusterState, readClusterState, STATE_OPTIONS } from "../input/cluster-state.ts";
+import { type EvaluatedState, readClusterState, STATE_OPTIONS } from "../input/cluster-state.ts";
 import { outputFormat, outputOption, printItems, printValue } from "../output/format.ts";
 import { addressesLocalHost } from "../standalone/find-host.ts";
 
@@ -176,7 +176,7 @@ async function explainSingleFlow(args: Arguments, io: CommandIo): Promise<number
 }
 
 /** A user who may not read the whole cluster gets the `named` namespaces and the selected one. */
-async function readState(named: readonly string[], args: Arguments, io: CommandIo): Promise<ClusterState> {
+async function readState(named: readonly string[], args: Arguments, io: CommandIo): Promise<EvaluatedState> {
   return readClusterState(args, io, args.has("live") ? [await selectedNamespace(args, io), ...named] : []);
 }
 
@@ -211,7 +211,7 @@ interface Explained {
 
 function explainFlow(
   text: FlowText,
-  explainer: Explainer,
+  explainer: StateExplainer,
   blocked: BlockedPods,
   full: boolean,
 ): Explained | { readonly problem: string } {

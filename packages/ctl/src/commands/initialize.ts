@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { systemClock } from "@bulrush/base";
-import { CLUSTER_INFORMATION_ID, clusterInformationSpec, ensureInitialized } from "@bulrush/datastore";
+import { CLUSTER_INFORMATION_ID, specOfClusterInformation, ensureInitialized } from "@bulrush/datastore";
 import type { Arguments, Command } from "../cli/command.ts";
 import { parseChoice } from "../cli/option-values.ts";
 import { usageError } from "../errors.ts";
@@ -104,7 +104,7 @@ export const initialize: Command = {
         signal,
         newGuid: () => randomUUID().replaceAll("-", ""),
       });
-      const spec = clusterInformationSpec((await writer.get(CLUSTER_INFORMATION_ID, signal))?.resource);
+      const spec = specOfClusterInformation((await writer.get(CLUSTER_INFORMATION_ID, signal))?.resource);
       const state = spec.datastoreReady === true ? "ready" : "locked (datastoreReady is false)";
       await io.out.write(`The datastore is initialized, cluster ${spec.clusterGUID ?? ""}, ${state}\n`);
     });

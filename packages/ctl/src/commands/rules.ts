@@ -9,7 +9,7 @@ import { unreadWarnings } from "../cluster/access.ts";
 import { inputError, usageError } from "../errors.ts";
 import { sourceText } from "../flow/print-verdict.ts";
 import { policyIdOf, type SourcedRule, sourcedRules } from "../flow/rule-source.ts";
-import { minCoverage, readRecord, RECORD_OPTIONS, reportCoverage } from "../flows/read-record.ts";
+import { minCoverage, readRecordedFlows, RECORD_OPTIONS, reportCoverage } from "../flows/read-record.ts";
 import { ruleUsage } from "../flows/unused-rules.ts";
 import { readAnalysisState } from "../input/repository.ts";
 import { readStateWithResources, STATE_OPTIONS } from "../input/cluster-state.ts";
@@ -58,7 +58,7 @@ export const rules: Command = withOutputFormat({
 
 async function printUnused(args: Arguments, io: CommandIo, format: "text" | StructuredFormat): Promise<number> {
   const namespace = args.has("all-namespaces") ? undefined : args.get("namespace");
-  const record = await readRecord(args, io, namespace === undefined ? {} : { namespaces: [namespace] });
+  const record = await readRecordedFlows(args, io, namespace === undefined ? {} : { namespaces: [namespace] });
   const { resources, updates, unread } = await readStateWithResources(args, io);
   await reportWarnings(unreadWarnings(unread), io);
   const policies = resources.filter(

@@ -9,7 +9,7 @@ import { policyReader } from "../flow/find-source.ts";
 import { namespaceOfEnds } from "../flow/kubectl-names.ts";
 import { summarizeInvalid } from "../input/manifests.ts";
 import { readAnalysisState, requireEndpoints } from "../input/repository.ts";
-import { readClusterState, type ClusterState, STATE_OPTIONS } from "../input/cluster-state.ts";
+import { readClusterState, type EvaluatedState, STATE_OPTIONS } from "../input/cluster-state.ts";
 import { printValue, withOutputFormat } from "../output/format.ts";
 import { junitXml, summaryText, testRecord, testText } from "../policy-test/report.ts";
 import { runTest, type TestResult } from "../policy-test/run-tests.ts";
@@ -76,7 +76,12 @@ export const testCommand: Command = withOutputFormat({
 });
 
 /** Reads the cluster state from -f or --live, falling back to the manifests listed in the test file. */
-async function readStateUnderTest(file: TestFile, path: string, args: Arguments, io: CommandIo): Promise<ClusterState> {
+async function readStateUnderTest(
+  file: TestFile,
+  path: string,
+  args: Arguments,
+  io: CommandIo,
+): Promise<EvaluatedState> {
   if (args.has("file") || args.has("live")) return readClusterState(args, io);
   if (file.manifests.length === 0)
     throw usageError(`Nothing to test: specify -f PATH or --live, or "manifests" in ${path}`);

@@ -4,10 +4,10 @@
  * The converters define what matters: this file compares their output, not the manifests. Each field of that output
  * that changes makes the comparison incomplete unless it is known to be covered, so a new field or kind fails closed.
  */
-import { keyOf, type RepositoryResource } from "@bulrush/analysis/repository";
+import { definitionKey, type RepositoryResource } from "@bulrush/analysis/repository";
 import { getOrInsert } from "@bulrush/base";
 import { FELIX_TABLE, felixParametersOf, type Setting } from "@bulrush/config";
-import { convertResources, identityOf } from "@bulrush/convert";
+import { convertResources, resourceIdentity } from "@bulrush/convert";
 import { FELIX_SYNCER_KINDS } from "@bulrush/datastore";
 import {
   AUTO_HOST_ENDPOINTS_ANNOTATION,
@@ -20,7 +20,7 @@ import {
   type Update,
 } from "@bulrush/model";
 import { VERDICT_SETTINGS } from "@bulrush/verdict";
-import type { ClusterState } from "../input/cluster-state.ts";
+import type { EvaluatedState } from "../input/cluster-state.ts";
 
 /** `every-field.test.ts` shows that each field of a policy reaches a verdict. */
 const POLICY_TYPES = ["Policy", "Tier", "Profile", "ProfileRules", "ProfileLabels"];
@@ -108,8 +108,8 @@ export function isOutsideState({ apiVersion, kind }: Pick<Resource, "apiVersion"
  * discarded definition matters too.
  */
 export function differsInEffect(before: readonly RepositoryResource[], after: readonly RepositoryResource[]): boolean {
-  const old = Map.groupBy(before, keyOf);
-  const next = Map.groupBy(after, keyOf);
+  const old = Map.groupBy(before, definitionKey);
+  const next = Map.groupBy(after, definitionKey);
   if (before.length !== after.length) return true;
   for (const [id, definitions] of old) {
     const nextDefinitions = next.get(id) ?? [];
@@ -142,8 +142,8 @@ function effectOf({ resource, workload }: RepositoryResource): unknown {
  * @param followsServices Whether flows through Services are compared. Recorded connections name only their backends.
  */
 export function fieldChanges(
-  before: ClusterState,
-  after: ClusterState,
+  before: EvaluatedState,
+  after: EvaluatedState,
   { hasManifests, followsServices }: { readonly hasManifests: boolean; readonly followsServices: boolean },
 ): string[] {
   const converted = convertedFieldChanges(before, after, followsServices);
@@ -152,7 +152,7 @@ export function fieldChanges(
 }
 
 /** Names the changed fields of the converters' output that the comparison does not cover. */
-function convertedFieldChanges(before: ClusterState, after: ClusterState, followsServices: boolean): string[] {
+function convertedFieldChanges(before: EvaluatedState, after: EvaluatedState, followsServices: boolean): string[] {
   const old = objectsOf(before);
   const next = objectsOf(after);
   const assumedNodes = after.resources.filter(({ isAssumed, resource }) => isAssumed && resource.kind === "Node");
@@ -198,10 +198,10 @@ function isUnderAny(field: string, paths: readonly string[] = []): boolean {
 }
 
 /** Names the changed annotations and fields that matter although no converter reads them. */
-function unconvertedFieldChanges(before: ClusterState, after: ClusterState): string[] {
-  const versions = new Map(before.resources.map(({ resource }) => [identityOf(resource), resource]));
+function unconvertedFieldChanges(before: EvaluatedState, after: EvaluatedState): string[] {
+  const versions = new Map(before.resources.map(({ resource }) => [resourceIdentity(resource), resource]));
   return after.resources.flatMap(({ resource, workload, source }) => {
-    const previous = versions.get(identityOf(resource));
+    const previous = versions.get(resourceIdentity(resource));
     // A new hook, such as a test Pod, is compared as if it stayed. That hides something only if it is a policy.
     const withEdits = previous !== undefined || policyKeyOf(resource) !== undefined;
     return changedFields(unconvertedOf(previous, withEdits), unconvertedOf(resource, withEdits)).map(
@@ -233,7 +233,7 @@ interface StateObject {
 }
 
 /** Returns the converted objects of a state and the resources that are outside it, by a unique ID. */
-function objectsOf({ updates, resources }: ClusterState): ReadonlyMap<string, StateObject> {
+function objectsOf({ updates, resources }: EvaluatedState): ReadonlyMap<string, StateObject> {
   const objects = new Map(updates.map((update) => [update.path, objectOf(update)]));
   for (const resource of resources.map((entry) => entry.resource).filter(isOutsideState)) {
     const { kind, metadata, spec } = resource;

@@ -6,7 +6,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { reportWarnings } from "../cli/report.ts";
 import { kindName, unreadText, unreadWarnings } from "../cluster/access.ts";
 import { inputError } from "../errors.ts";
-import type { ClusterState } from "../input/cluster-state.ts";
+import type { EvaluatedState } from "../input/cluster-state.ts";
 import { readLiveState } from "../input/live-state.ts";
 
 /**
@@ -18,7 +18,7 @@ export async function readLiveBaseline(
   change: readonly Repository[],
   args: Arguments,
   io: CommandIo,
-): Promise<ClusterState> {
+): Promise<EvaluatedState> {
   const ids = change.flatMap(({ resources }) => resources.map(({ resource }) => resourceIdOf(resource)));
   const namespaceOf = ({ kind, name, namespace }: (typeof ids)[number]): string =>
     kind === "Namespace" ? name : namespace;

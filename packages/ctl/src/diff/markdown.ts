@@ -1,6 +1,6 @@
 import { compareStrings, pluralize, printable, truncate } from "@bulrush/base";
 import { networkPeer } from "@bulrush/analysis";
-import type { Comparison, FlowChange, Member } from "@bulrush/analysis/diff";
+import type { Comparison, FlowChange, PartyMember } from "@bulrush/analysis/diff";
 import { type Direction, formatTimestamp } from "@bulrush/model";
 import { foldOpenWorkloads } from "./open-workloads.ts";
 import { changedTrafficText, DNS_ADVICE } from "./print.ts";
@@ -217,7 +217,7 @@ function causeCell(change: FlowChange): string {
 }
 
 /** Returns distinct names. An address range that fills an exception of another is merged into it. */
-function memberNames(members: readonly Member[]): readonly string[] {
+function memberNames(members: readonly PartyMember[]): readonly string[] {
   const exceptions = new Map(members.flatMap(({ cidr, except = [] }) => (cidr === undefined ? [] : [[cidr, except]])));
   const filled = new Set([...exceptions.values()].flat());
   const remaining = (except: readonly string[]): readonly string[] =>

@@ -1,6 +1,6 @@
 import {
   assumeCluster,
-  planAddresses,
+  planPodAddresses,
   type Repository,
   withUpdatedBackends,
   writtenName,
@@ -10,7 +10,7 @@ import { type Policy, rollbackOf, sameValue } from "@bulrush/model";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { unreadText } from "../cluster/access.ts";
-import type { ClusterState } from "../input/cluster-state.ts";
+import type { EvaluatedState } from "../input/cluster-state.ts";
 import { convertRepository, rollbackNotes } from "../input/repository.ts";
 import { fieldChanges } from "./fields.ts";
 import { type ChangeInputs, omissions } from "./omissions.ts";
@@ -19,10 +19,10 @@ import { applyChange, missingFrom, withStoredVersions } from "./state-change.ts"
 
 /** Two states to compare, with the notes and problems of their manifests. */
 export interface States extends Pick<Repository, "notes" | "problems"> {
-  readonly before: ClusterState;
-  readonly after: ClusterState;
+  readonly before: EvaluatedState;
+  readonly after: EvaluatedState;
   /** The baseline with the names that recorded connections have, if `before` gives workloads their new names. */
-  readonly recorded?: ClusterState;
+  readonly recorded?: EvaluatedState;
   /** The changes to resources that the states do not reflect. */
   readonly incomplete: readonly string[];
 }
@@ -30,14 +30,14 @@ export interface States extends Pick<Repository, "notes" | "problems"> {
 /** Converts the manifests of the baseline, of -f and of --delete to the states before and after the change. */
 export async function readStates(
   inputs: Omit<ChangeInputs, "prune">,
-  live: ClusterState | undefined,
+  live: EvaluatedState | undefined,
   args: Arguments,
   io: CommandIo,
 ): Promise<States> {
   const prune = args.has("prune");
   const changedResources = [...inputs.applied.resources, ...inputs.removed.resources];
   const allResources = [...inputs.baseline.resources, ...changedResources];
-  const addresses = planAddresses([
+  const addresses = planPodAddresses([
     ...allResources.map(({ resource }) => resource),
     ...(live?.updates ?? []).map(({ key, value }) => ({ kind: key.type, spec: value })),
   ]);
@@ -60,7 +60,7 @@ export async function readStates(
     { ...inputs, prune },
     { baseline: conversionProblems(against, inputs.baseline), applied: conversionProblems(applied, inputs.applied) },
   );
-  const after: ClusterState = prune
+  const after: EvaluatedState = prune
     ? { ...applied, updates: withUpdatedBackends(before.updates, applied.updates) }
     : applyChange(before, { apply: applied.resources, remove: removed.resources }, live !== undefined, io);
   const fields = fieldChanges(before, after, { hasManifests: !live, followsServices: !args.has("recorded-only") });
@@ -75,7 +75,7 @@ export async function readStates(
 }
 
 /** Describes the policies that will revert to something other than the baseline, which the comparison does not cover. */
-function unseenRollbacks(before: ClusterState, after: ClusterState): string[] {
+function unseenRollbacks(before: EvaluatedState, after: EvaluatedState): string[] {
   const baseline = new Map(before.updates.map(({ path, value }) => [path, value as Policy]));
   const unseen = after.updates.filter((update) => {
     const rollback = rollbackOf(update);

@@ -13,9 +13,9 @@ import {
   gapTexts,
   minCoverage,
   periodText,
-  readRecord,
+  readRecordedFlows,
 } from "../flows/read-record.ts";
-import { analysisInput, type ClusterState } from "../input/cluster-state.ts";
+import { analysisInput, type EvaluatedState } from "../input/cluster-state.ts";
 
 /** The maximum number of namespaces that a query may name. */
 const MAX_NAMESPACES = 1000;
@@ -32,8 +32,8 @@ export type Replay =
  * @throws CtlError for invalid options, or if a record that an option names cannot be read.
  */
 export async function replayRecord(
-  before: ClusterState,
-  after: ClusterState,
+  before: EvaluatedState,
+  after: EvaluatedState,
   args: Arguments,
   io: CommandIo,
 ): Promise<Replay | undefined> {
@@ -52,7 +52,7 @@ export async function replayRecord(
   const scope = isScoped ? { namespaces: queried } : {};
   let record: SavedRecord;
   try {
-    record = { ...scope, ...(await readRecord(args, io, { verdict: "allow", ...scope })) };
+    record = { ...scope, ...(await readRecordedFlows(args, io, { verdict: "allow", ...scope })) };
   } catch (error) {
     if (hasCode(error, "CTL_USAGE") || !args.has("live") || args.has("flows")) throw error;
     return { unavailable: messageOf(error) };
@@ -73,7 +73,7 @@ export async function replayRecord(
 }
 
 /** Returns namespaces that have an end of every flow whose verdict can change, or undefined if any flow's can. */
-function affectedNamespaces(before: ClusterState, after: ClusterState): string[] | undefined {
+function affectedNamespaces(before: EvaluatedState, after: EvaluatedState): string[] | undefined {
   const changed = [...differing(before, after), ...differing(after, before)];
   const namespaces = new Set(changed.map(({ key }) => scopeOf(key)));
   return namespaces.has("") ? undefined : [...namespaces];
@@ -93,7 +93,7 @@ function scopeOf(key: Key): string {
   return namespace;
 }
 
-function differing(state: ClusterState, other: ClusterState): Update[] {
+function differing(state: EvaluatedState, other: EvaluatedState): Update[] {
   const values = new Map(other.updates.map(({ path, value }) => [path, value]));
   return state.updates.filter(({ path, value }) => !sameValue(value, values.get(path)));
 }

@@ -1,7 +1,12 @@
 /** Matches the workloads of a proposed change with the pods that the baseline already has. */
-import { isPodOf, type Repository, type RepositoryResource, withAssumedBackends } from "@bulrush/analysis/repository";
+import {
+  isPodOfWorkload,
+  type Repository,
+  type RepositoryResource,
+  withAssumedBackends,
+} from "@bulrush/analysis/repository";
 import { isPendingEndpoint, type PodResource, type ResourceMetadata, type WorkloadEndpoint } from "@bulrush/model";
-import { type ClusterState, isHostPod } from "../input/cluster-state.ts";
+import { type EvaluatedState, isHostPod } from "../input/cluster-state.ts";
 
 interface RunningPod {
   readonly metadata: ResourceMetadata;
@@ -19,7 +24,7 @@ const CONTROLLER_LABEL =
  * Replaces each pod that has an assumed address by the baseline's pods that it stands for. They keep their names, nodes
  * and addresses, so that a changed pod template is compared with the pods that it replaces.
  */
-export function withRunningPods(change: Repository, baseline: ClusterState): Repository {
+export function withRunningPods(change: Repository, baseline: EvaluatedState): Repository {
   const running = Map.groupBy(runningPods(baseline), ({ metadata }) => metadata.namespace);
   const onHosts = baseline.resources.filter((entry) => isHostPod(entry) && !entry.workload);
   const resources = change.resources.flatMap((entry): readonly RepositoryResource[] => {
@@ -50,7 +55,9 @@ function standsFor(
   pod: Pick<RunningPod, "metadata" | "workload">,
 ): boolean {
   if (pod.workload !== undefined) return workload?.kind === pod.workload.kind && workload.name === pod.workload.name;
-  return workload === undefined ? resource.metadata.name === pod.metadata.name : isPodOf(workload, pod.metadata);
+  return workload === undefined
+    ? resource.metadata.name === pod.metadata.name
+    : isPodOfWorkload(workload, pod.metadata);
 }
 
 function inPlaceOf({ metadata, workload, nodeName, addresses }: RunningPod, pod: PodResource): PodResource {
@@ -65,7 +72,7 @@ function inPlaceOf({ metadata, workload, nodeName, addresses }: RunningPod, pod:
   };
 }
 
-function* runningPods({ updates, resources }: ClusterState): Iterable<RunningPod> {
+function* runningPods({ updates, resources }: EvaluatedState): Iterable<RunningPod> {
   const pods = resources.filter(({ resource }) => resource.kind === "Pod");
   const manifests = new Map(
     pods.map((entry) => [`${entry.resource.metadata.namespace}/${entry.resource.metadata.name}`, entry]),

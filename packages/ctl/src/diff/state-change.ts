@@ -1,4 +1,4 @@
-import { builtInResources, convertResources, identityOf, withAutoHostEndpoints } from "@bulrush/convert";
+import { builtInResources, convertResources, resourceIdentity, withAutoHostEndpoints } from "@bulrush/convert";
 import { type RepositoryResource, withUpdatedBackends } from "@bulrush/analysis/repository";
 import { listStored } from "@bulrush/datastore";
 import {
@@ -15,7 +15,7 @@ import {
   type WorkloadEndpoint,
 } from "@bulrush/model";
 import type { CommandIo } from "../cli/io.ts";
-import { type ClusterState, isHostPod } from "../input/cluster-state.ts";
+import { type EvaluatedState, isHostPod } from "../input/cluster-state.ts";
 import { asDatastore, convertManifests, NO_FILE } from "../input/manifests.ts";
 import { withWriter } from "../store/with-writer.ts";
 import { isOutsideState } from "./fields.ts";
@@ -39,9 +39,14 @@ export interface StateChange {
  *
  * @param isLive Set if the state comes from a datastore. It then has only keys, which are merged instead.
  */
-export function applyChange(before: ClusterState, change: StateChange, isLive: boolean, io: CommandIo): ClusterState {
+export function applyChange(
+  before: EvaluatedState,
+  change: StateChange,
+  isLive: boolean,
+  io: CommandIo,
+): EvaluatedState {
   const removed = change.remove.flatMap(({ resource, isAssumed }) => (isAssumed ? [] : resource));
-  const deleted = new Set(removed.map(identityOf));
+  const deleted = new Set(removed.map(resourceIdentity));
   const namespaces = new Set<unknown>(
     removed.flatMap(({ kind, metadata }) => (kind === "Namespace" ? metadata.name : [])),
   );
@@ -49,11 +54,11 @@ export function applyChange(before: ClusterState, change: StateChange, isLive: b
   const definitions = [
     ...change.apply.filter(({ isAssumed }) => !isAssumed),
     ...before.resources.filter(
-      ({ resource }) => !deleted.has(identityOf(resource)) && !namespaces.has(resource.metadata.namespace),
+      ({ resource }) => !deleted.has(resourceIdentity(resource)) && !namespaces.has(resource.metadata.namespace),
     ),
     ...change.apply.filter(({ isAssumed, resource }) => isAssumed && resource.kind !== "EndpointSlice"),
   ];
-  const byIdentity = Map.groupBy(definitions, ({ resource }) => identityOf(resource));
+  const byIdentity = Map.groupBy(definitions, ({ resource }) => resourceIdentity(resource));
   const resources = [...byIdentity.values()].flatMap((all) => all.slice(0, 1));
   const updates = isLive
     ? withAutoHostEndpoints(mergeKeys(before.updates, change, namespaces), settingsAfter(before, change)).updates
@@ -62,7 +67,7 @@ export function applyChange(before: ClusterState, change: StateChange, isLive: b
 }
 
 /** Returns the settings of a datastore's automatic host endpoints after a change. */
-function settingsAfter(live: ClusterState, { apply, remove }: StateChange): HostEndpointSettings | undefined {
+function settingsAfter(live: EvaluatedState, { apply, remove }: StateChange): HostEndpointSettings | undefined {
   const configurationIn = (entries: readonly RepositoryResource[]): Resource | undefined =>
     entries.map(({ resource }) => resource).find(isControllersConfiguration);
   const applied = configurationIn(apply);
@@ -73,7 +78,7 @@ function settingsAfter(live: ClusterState, { apply, remove }: StateChange): Host
 }
 
 /** Returns the namespaces whose manifests a change deletes with all of their contents, unless they will be kept. */
-export function deletedNamespaces(before: ClusterState, after: ClusterState): readonly string[] {
+export function deletedNamespaces(before: EvaluatedState, after: EvaluatedState): readonly string[] {
   const remaining = new Set(
     after.resources.map(({ resource: { kind, metadata } }) =>
       kind === "Namespace" ? metadata.name : metadata.namespace,
@@ -113,10 +118,10 @@ function profilesUsedBy({ key, value }: Update): readonly string[] {
 
 /** Adds to a live state the stored resources that have no keys, if a change has any of their kind. */
 export async function withStoredVersions(
-  live: ClusterState,
+  live: EvaluatedState,
   change: readonly RepositoryResource[],
   io: CommandIo,
-): Promise<ClusterState> {
+): Promise<EvaluatedState> {
   const lacksKeys = (entry: Pick<RepositoryResource, "resource">): boolean =>
     isHostPod(entry) || isOutsideState(entry.resource);
   const kinds = new Set(

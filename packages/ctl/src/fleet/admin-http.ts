@@ -34,7 +34,7 @@ export function adminClient({ url, baseUrl, options, getToken }: AdminEndpoint):
   const open = async (path: string, body: unknown): Promise<IncomingMessage> => {
     const response = await send(baseUrl + path, options, body, token);
     if (response.statusCode !== 401) return response;
-    await readText(response);
+    await readBody(response);
     token = await getToken(response.headers["www-authenticate"] ?? "");
     return send(baseUrl + path, options, body, token);
   };
@@ -93,13 +93,13 @@ function send(
 
 /** Parses a response body. Throws unless the status is 200. */
 export async function readJson<T>(response: IncomingMessage): Promise<T> {
-  const text = await readText(response);
+  const text = await readBody(response);
   if (response.statusCode !== 200) throw new Error(`HTTP ${response.statusCode}: ${text.slice(0, 500)}`);
   return JSON.parse(text) as T;
 }
 
 /** Reads a response body. Throws if it exceeds 256 MiB. */
-export async function readText(response: IncomingMessage): Promise<string> {
+export async function readBody(response: IncomingMessage): Promise<string> {
   const body = await readAtMost(response, MAX_RESPONSE_BYTES);
   if (body === undefined) throw new Error("the response exceeds the size limit");
   return body.toString("utf8");

@@ -34,7 +34,7 @@ type Replica = FleetFacts["replicas"][number];
  * Compares one Typha's cache with the manifests. `replica` identifies it across calls, and `send` reaches it. Throws
  * CTL_INPUT if Typha does not respond.
  */
-export type Compare = (
+export type CompareManifests = (
   replica: string,
   send: (request: CompareRequest) => Promise<CompareResponse>,
 ) => Promise<NonNullable<Replica["compared"]>>;
@@ -42,7 +42,7 @@ export type Compare = (
 interface Question {
   readonly scope?: HealthScope;
   /** Required if the scope has manifests. */
-  readonly compare?: Compare;
+  readonly compare?: CompareManifests;
 }
 
 interface Observation {
@@ -115,7 +115,11 @@ export async function awaitHealthy(
   }
 }
 
-async function readReplica(admin: AdminClient, pod: V1Pod | undefined, compare: Compare | undefined): Promise<Replica> {
+async function readReplica(
+  admin: AdminClient,
+  pod: V1Pod | undefined,
+  compare: CompareManifests | undefined,
+): Promise<Replica> {
   try {
     // Compare first. An agent has the compared values once it has applied the sequence number of the comparison.
     const compared = await compare?.(admin.url, (request) => admin.post(ROUTES.compare.url, request));
@@ -133,7 +137,11 @@ async function readReplica(admin: AdminClient, pod: V1Pod | undefined, compare: 
 }
 
 /** Compares the cache of a replica that only the other replicas can reach. A failure leaves the replica uncompared. */
-async function compareThrough(relay: AdminClient, replica: Replica, compare: Compare | undefined): Promise<Replica> {
+async function compareThrough(
+  relay: AdminClient,
+  replica: Replica,
+  compare: CompareManifests | undefined,
+): Promise<Replica> {
   if (compare === undefined || replica.value === undefined) return replica;
   const { instance } = replica.value;
   try {

@@ -21,7 +21,7 @@ import { addressesLocalHost, addressesLocalTypha, findDatastore } from "../stand
 import { awaitHealthyHost, type ExpectedKeys } from "../standalone/observe-host.ts";
 import { withoutStoreFields } from "../store/exportable.ts";
 import { ADMIN_OPTIONS, anyTypha, findTyphas, type Replicas } from "./admin-client.ts";
-import { awaitHealthy, type Compare } from "./observe-fleet.ts";
+import { awaitHealthy, type CompareManifests } from "./observe-fleet.ts";
 import { printProblems } from "./print-problems.ts";
 import { noAccessError } from "./tenant-client.ts";
 import { waitAsTenant } from "./tenant-wait.ts";
@@ -202,7 +202,7 @@ function* batchCompareRequests(kvs: readonly ComparedKV[]): Generator<CompareReq
 }
 
 /** Returns a function that compares a Typha's cache with `kvs`. `names` replaces some key paths in the result. */
-function comparer(kvs: readonly ComparedKV[], names: ReadonlyMap<string, string>): Compare {
+function comparer(kvs: readonly ComparedKV[], names: ReadonlyMap<string, string>): CompareManifests {
   // The first sequence number at which each Typha matched. Agents must reach this number rather than the latest
   // one, which they may never reach in a busy cluster.
   const matched = new Map<string, { readonly epoch: string; readonly sequence: number }>();

@@ -8,7 +8,7 @@ import { reportWarnings } from "../cli/report.ts";
 import { isForbidden } from "../cluster/access.ts";
 import { anyTypha } from "../fleet/admin-client.ts";
 import { findDatastore } from "../standalone/find-host.ts";
-import type { Explainer } from "./explain-input.ts";
+import type { StateExplainer } from "./explain-input.ts";
 import type { SourcedVerdict } from "./find-source.ts";
 
 /** Adds what the agents report about blocked pods to the results of `explain`. */
@@ -21,7 +21,7 @@ export interface BlockedPods {
 
 /** Asks Typha for the blocked pods if --live is set. Prints a warning instead of failing if Typha does not respond. */
 export async function readBlockedPods(
-  { updates, core, unread }: Explainer,
+  { updates, core, unread }: StateExplainer,
   args: Arguments,
   io: CommandIo,
 ): Promise<BlockedPods> {

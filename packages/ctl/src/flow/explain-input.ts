@@ -1,5 +1,5 @@
 import {
-  Explainer as FlowExplainer,
+  Explainer,
   type Flow,
   type FlowTargets,
   type FlowText,
@@ -9,18 +9,18 @@ import {
   Services,
 } from "@bulrush/verdict";
 import type { PodResource, Update } from "@bulrush/model";
-import type { ClusterState } from "../input/cluster-state.ts";
+import type { EvaluatedState } from "../input/cluster-state.ts";
 import { deletedByStaged } from "./deleted-by-staged.ts";
 import { kubectlTargets } from "./kubectl-names.ts";
 
 /** Evaluates flows against one cluster state, loaded from manifests or a datastore. */
-export interface Explainer {
+export interface StateExplainer {
   /** The cluster state as v1 key-value pairs. */
   readonly updates: readonly Update[];
-  readonly unread: ClusterState["unread"];
+  readonly unread: EvaluatedState["unread"];
   readonly ends: KnownEnds;
   /** The underlying explainer, for analyses of the whole cluster. */
-  readonly core: FlowExplainer;
+  readonly core: Explainer;
   /**
    * Expands a flow whose destination is a Service into one flow per backend, or reports a problem. Also resolves the
    * names that kubectl accepts.
@@ -39,10 +39,10 @@ export interface Explainer {
  * @param namespace The namespace of the ends of a flow that name none.
  */
 export function explainerFor(
-  { updates, resources, unread }: Omit<ClusterState, "problems">,
+  { updates, resources, unread }: Omit<EvaluatedState, "problems">,
   namespace?: string,
-): Explainer {
-  const explainer = new FlowExplainer(deletedByStaged(resources.map(({ resource }) => resource)));
+): StateExplainer {
+  const explainer = new Explainer(deletedByStaged(resources.map(({ resource }) => resource)));
   explainer.update(updates);
   const pods = resources.flatMap(({ resource }) => (resource.kind === "Pod" ? [resource as PodResource] : []));
   const assumptions = assumptionsOf(resources);
@@ -72,7 +72,7 @@ export function explainerFor(
 }
 
 /** Returns a note for each pod whose address is assumed, by `namespace/pod` and by address. */
-function assumptionsOf(resources: ClusterState["resources"]): ReadonlyMap<string, string> {
+function assumptionsOf(resources: EvaluatedState["resources"]): ReadonlyMap<string, string> {
   const notes = new Map<string, string>();
   for (const { resource, workload, hasAssumedAddress } of resources) {
     if (!hasAssumedAddress) continue;

@@ -7,7 +7,7 @@ import type { NodeProblem } from "@bulrush/proto";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import type { Unread } from "../cluster/access.ts";
-import type { ClusterState } from "../input/cluster-state.ts";
+import type { EvaluatedState } from "../input/cluster-state.ts";
 import { withWriter } from "../store/with-writer.ts";
 import { type RuleSource, sourcedRules, policyIdOf, positionOf } from "./rule-source.ts";
 
@@ -43,7 +43,7 @@ export interface SourcedVerdict extends Omit<FlowVerdict, "egress" | "ingress" |
 export type PolicyReader = (policy: string) => Promise<SourcedResource | undefined>;
 
 /** Returns a reader of the manifests, of which the first duplicate wins, or with --live of the datastore. */
-export function policyReader({ resources }: ClusterState, args: Arguments, io: CommandIo): PolicyReader {
+export function policyReader({ resources }: EvaluatedState, args: Arguments, io: CommandIo): PolicyReader {
   if (!args.has("live")) return async (policy) => resources.find((manifest) => policyIdOf(manifest) === policy);
   const stored = new Map<string, ReturnType<PolicyReader>>();
   return (policy) => getOrInsert(stored, policy, () => readStored(policy, io));

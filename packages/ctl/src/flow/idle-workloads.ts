@@ -1,15 +1,15 @@
 /** A CronJob between its runs, or a workload scaled to zero, has no pod in the datastore. Its pod template stands in. */
-import { assumeCluster, planAddresses, readWorkload, type RepositoryResource } from "@bulrush/analysis/repository";
+import { assumeCluster, planPodAddresses, readWorkload, type RepositoryResource } from "@bulrush/analysis/repository";
 import { hasCode } from "@bulrush/base";
 import type { KubernetesDatastoreConfig } from "@bulrush/datastore";
 import type { FlowText } from "@bulrush/verdict";
 import type { CommandIo } from "../cli/io.ts";
-import type { ClusterState } from "../input/cluster-state.ts";
+import type { EvaluatedState } from "../input/cluster-state.ts";
 import { convertManifests, NO_FILE } from "../input/manifests.ts";
 import { NO_REPOSITORY } from "../input/repository.ts";
 import { listCollection } from "../preflight/read-cluster.ts";
 import { findDatastore } from "../standalone/find-host.ts";
-import type { Explainer } from "./explain-input.ts";
+import type { StateExplainer } from "./explain-input.ts";
 import { qualifiedEnd } from "./kubectl-names.ts";
 
 const GROUP_BY_KIND = { CronJob: "batch", Job: "batch", Deployment: "apps", StatefulSet: "apps" };
@@ -21,12 +21,12 @@ const GROUP_BY_KIND = { CronJob: "batch", Job: "batch", Deployment: "apps", Stat
  * @param namespace The namespace of the ends that name none.
  */
 export async function withIdleWorkloads(
-  state: ClusterState,
-  { core }: Explainer,
+  state: EvaluatedState,
+  { core }: StateExplainer,
   flow: FlowText,
   namespace: string | undefined,
   io: CommandIo,
-): Promise<ClusterState | undefined> {
+): Promise<EvaluatedState | undefined> {
   const config = await findDatastore(io);
   if (config.type !== "kubernetes") return undefined;
   const isNamespace = (name: string): boolean => core.state.namespaces.has(name);
@@ -38,7 +38,7 @@ export async function withIdleWorkloads(
   const templates = templatesByEnd.flat();
   if (templates.length === 0) return undefined;
 
-  const addresses = planAddresses(state.updates.map(({ key, value }) => ({ kind: key.type, spec: value })));
+  const addresses = planPodAddresses(state.updates.map(({ key, value }) => ({ kind: key.type, spec: value })));
   const { resources } = assumeCluster({ ...NO_REPOSITORY, resources: templates }, { addresses });
   // The cluster's Namespaces and ServiceAccounts have labels that the assumed ones lack.
   const standIns = resources.filter(({ workload }) => workload !== undefined);

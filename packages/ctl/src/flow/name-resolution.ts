@@ -6,7 +6,7 @@ import { CLUSTER_DNS, exampleDnsServer, exampleFlow, Replayer } from "@bulrush/a
 import { formatAddress, isHostCidr, parseAddress, parseCidr } from "@bulrush/ip";
 import { SERVICE_ACCOUNT_LABEL, type WorkloadEndpoint } from "@bulrush/model";
 import { decidedBy, type Flow, type FlowText, type FlowVerdict, parseFlow } from "@bulrush/verdict";
-import type { Explainer } from "./explain-input.ts";
+import type { StateExplainer } from "./explain-input.ts";
 
 const DNS_SERVICE = `${CLUSTER_DNS.namespace}/${CLUSTER_DNS.service}`;
 /** Matches `node:NAME`, and kubectl's forms such as `nodes/NAME` and `no/NAME`. */
@@ -25,7 +25,7 @@ export function whyUnresolvable(
   flow: Flow,
   to: unknown,
   service: string | undefined,
-  explainer: Explainer,
+  explainer: StateExplainer,
 ): string | undefined {
   const name = String(to);
   if (parseAddress(name) !== undefined || NODE_REFERENCE.test(name)) return undefined;
@@ -39,7 +39,7 @@ export function whyUnresolvable(
 }
 
 /** Returns the cause if policy denies a pod's query at every server of cluster DNS. */
-function denialOnPath(pod: string, explainer: Explainer): string | undefined {
+function denialOnPath(pod: string, explainer: StateExplainer): string | undefined {
   const targets = explainer.targets({ from: pod, to: `service:${DNS_SERVICE}`, ...QUERY });
   const verdicts = "problem" in targets ? [] : targets.flows.map((each) => verdictOf(each, explainer));
   const [first] = verdicts;
@@ -54,7 +54,7 @@ function denialOnPath(pod: string, explainer: Explainer): string | undefined {
  * Returns the cause if a pod's egress policy denies its query. A tenant may not read the DNS pods, so the destination
  * is an example pod with their conventional label.
  */
-function denialAtClient(pod: string, { updates }: Explainer): string | undefined {
+function denialAtClient(pod: string, { updates }: StateExplainer): string | undefined {
   const update = updates.find(({ key }) => key.type === "WorkloadEndpoint" && key.workload === pod);
   if (update === undefined) return undefined;
   const { labels } = update.value as WorkloadEndpoint;
@@ -68,7 +68,7 @@ function denialAtClient(pod: string, { updates }: Explainer): string | undefined
 }
 
 /** Returns whether a pod may query a single address that a rule lists for DNS, such as that of a node-local cache. */
-function reachesOtherResolver(pod: string, explainer: Explainer): boolean {
+function reachesOtherResolver(pod: string, explainer: StateExplainer): boolean {
   const rules = [...explainer.core.state.policies.values()].flatMap(({ policy }) => policy.outbound_rules);
   const dnsRules = rules.filter(({ dst_ports }) => dst_ports?.some(({ first }) => first === QUERY.port));
   const networks = new Set(dnsRules.flatMap(({ dst_net = [] }) => dst_net));
@@ -82,7 +82,7 @@ function reachesOtherResolver(pod: string, explainer: Explainer): boolean {
   return addresses.some((to) => verdictOf({ from: pod, to, ...QUERY }, explainer)?.verdict === "allow");
 }
 
-function verdictOf(text: FlowText, explainer: Explainer): FlowVerdict | undefined {
+function verdictOf(text: FlowText, explainer: StateExplainer): FlowVerdict | undefined {
   const parsed = parseFlow(text, explainer.ends);
   return "problem" in parsed ? undefined : explainer.explain(parsed.flow);
 }

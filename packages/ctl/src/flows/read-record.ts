@@ -84,7 +84,7 @@ export async function openRecord(args: Arguments, io: CommandIo): Promise<Record
 }
 
 /** Reads the flows that a check or a draft must consider. See {@link openRecord}. */
-export async function readRecord(args: Arguments, io: CommandIo, query: FlowQuery = {}): Promise<SavedRecord> {
+export async function readRecordedFlows(args: Arguments, io: CommandIo, query: FlowQuery = {}): Promise<SavedRecord> {
   const sinceMs = timeOption(args, "since") ?? 0;
   const untilMs = timeOption(args, "until") ?? Infinity;
   const source = await openRecord(args, io);

@@ -13,7 +13,7 @@ import { FILE_OPTION, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
 import { EXCLUDE_OPTION } from "../input/repository.ts";
 import { findDatastore, needsDirectory } from "../standalone/find-host.ts";
 import { listRegistrations } from "./list-registrations.ts";
-import { defaultPeriodWarnings, minCoverage, periodText, readRecord, RECORD_OPTIONS } from "./read-record.ts";
+import { defaultPeriodWarnings, minCoverage, periodText, readRecordedFlows, RECORD_OPTIONS } from "./read-record.ts";
 
 const KINDS = ["kubernetes", "calico"] as const;
 const NO_CALICO = `You may not write Calico policies, so the draft is that of --kind kubernetes. To allow domain names or ICMP, ask for the role bulrush-calico-edit (${TENANT_GUIDE})`;
@@ -57,7 +57,7 @@ export const suggest: Command = {
     if (args.has("kind") && kind === undefined)
       throw usageError(`--kind ${args.get("kind")} is neither kubernetes nor calico`);
     const namespace = await selectedNamespace(args, io);
-    const record = await readRecord(args, io, { namespaces: [namespace] });
+    const record = await readRecordedFlows(args, io, { namespaces: [namespace] });
     await io.err.write(`Observed ${periodText(record)}.\n`);
     await reportWarnings(defaultPeriodWarnings(record, args), io);
     if (record.namespaces?.includes(namespace) === false)

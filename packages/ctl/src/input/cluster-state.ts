@@ -20,7 +20,7 @@ import {
 } from "./repository.ts";
 
 /** The cluster state that flows are evaluated against, from manifests or a datastore. */
-export interface ClusterState {
+export interface EvaluatedState {
   /** The v1 key-value pairs that the Felix syncer produces. */
   readonly updates: readonly Update[];
   /** The manifest resources from which the cluster state was built. Those of a datastore are read only on request. */
@@ -37,7 +37,7 @@ export interface ClusterState {
 }
 
 /** Returns a state for the analyses that consider peers outside it. */
-export function analysisInput({ updates, resources }: ClusterState): Input {
+export function analysisInput({ updates, resources }: EvaluatedState): Input {
   const assumed = new Set<string>();
   const written = new Set<string>();
   const hostPods = new Set<string>();
@@ -71,7 +71,7 @@ export async function readClusterState(
   args: Arguments,
   io: CommandIo,
   namespaces: readonly string[] = [],
-): Promise<ClusterState> {
+): Promise<EvaluatedState> {
   return requireEndpoints(await readSelectedState(args, io, withClusterDns, namespaces));
 }
 
@@ -81,7 +81,7 @@ export async function readSelectedState(
   io: CommandIo,
   extend?: (repository: Repository) => Repository,
   namespaces: readonly string[] = [],
-): Promise<ClusterState> {
+): Promise<EvaluatedState> {
   if (!args.has("live")) {
     if (!args.has("file")) throw usageError("Specify -f PATH to read manifests, or --live to read the datastore");
     return readAnalysisState(args.all("file"), args, io, extend);
@@ -97,7 +97,7 @@ export async function readSelectedState(
 export async function readStateWithResources(
   args: Arguments,
   io: CommandIo,
-): Promise<ClusterState & { readonly registrations?: Repository["registrations"] }> {
+): Promise<EvaluatedState & { readonly registrations?: Repository["registrations"] }> {
   if (!args.has("file"))
     return readLiveState(io, { namespaces: [await selectedNamespace(args, io)], withResources: true });
   if (args.has("live")) throw usageError("-f and --live are mutually exclusive");

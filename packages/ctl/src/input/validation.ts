@@ -2,7 +2,7 @@ import { type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
 import { asWorkloadProblem, type RepositoryResource } from "@bulrush/analysis/repository";
 import { formatPath } from "@bulrush/model";
 import { lint } from "@bulrush/analysis/lint";
-import type { ClusterState } from "./cluster-state.ts";
+import type { EvaluatedState } from "./cluster-state.ts";
 
 /** A validation error or warning, as printed in JSON output. */
 interface Diagnostic {
@@ -41,7 +41,7 @@ export interface ValidationReport {
  * @param ignored The codes of the warnings to omit.
  */
 export function validateManifests(
-  { resources, updates, problems: all }: ClusterState,
+  { resources, updates, problems: all }: EvaluatedState,
   ignored: readonly string[] = [],
 ): ValidationReport {
   const problems = all.filter(({ severity, code = "" }) => severity === "error" || !ignored.includes(code));

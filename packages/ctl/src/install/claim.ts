@@ -7,7 +7,7 @@ import { CoreV1Api, PatchStrategy, setHeaderOptions } from "@kubernetes/client-n
 import type { CommandIo } from "../cli/io.ts";
 import { kubernetesSettings, request } from "../cluster/connection.ts";
 import { inputError } from "../errors.ts";
-import { connect, FIELD_MANAGER, requestIfFound } from "./kubernetes.ts";
+import { connect, HOOK_FIELD_MANAGER, requestIfFound } from "./kubernetes.ts";
 
 const NAME = "bulrush-manager";
 const DEFAULT_SIZE = "10Gi";
@@ -40,7 +40,7 @@ export async function ensureClaim(io: CommandIo, { namespace, mode, className, s
   const id = { namespace, name: NAME };
   const subject = `PersistentVolumeClaim ${namespace}/${NAME}`;
   async function write(body: object, strategy: PatchStrategy, result: string): Promise<void> {
-    const patch = { ...id, body, fieldManager: FIELD_MANAGER };
+    const patch = { ...id, body, fieldManager: HOOK_FIELD_MANAGER };
     const headers = setHeaderOptions("Content-Type", strategy);
     await request(`write ${subject}`, core.patchNamespacedPersistentVolumeClaim(patch, headers));
     await io.out.write(`${subject} ${result}\n`);

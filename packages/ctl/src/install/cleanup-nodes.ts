@@ -21,7 +21,7 @@ import { inputError } from "../errors.ts";
 import { readDaemonSetState } from "./daemon-set-state.ts";
 import { kubernetesSettings, request } from "../cluster/connection.ts";
 import { podName } from "../cluster/pods.ts";
-import { connect, FIELD_MANAGER, type Progress, requestIfFound, waitFor } from "./kubernetes.ts";
+import { connect, HOOK_FIELD_MANAGER, type Progress, requestIfFound, waitFor } from "./kubernetes.ts";
 import { CONTROL_POLICY, PROBE } from "./probe-policy.ts";
 
 /** How long the command waits for the nodes to be cleaned, unless `--timeout` is set. */
@@ -73,7 +73,7 @@ async function run(args: Arguments, io: CommandIo): Promise<number> {
   await deleteDaemonSet();
   // RBAC can restrict a creation by name only if it uses server-side apply.
   const apply = setHeaderOptions("Content-Type", PatchStrategy.ServerSideApply);
-  const creation = apps.patchNamespacedDaemonSet({ namespace, name, body, fieldManager: FIELD_MANAGER }, apply);
+  const creation = apps.patchNamespacedDaemonSet({ namespace, name, body, fieldManager: HOOK_FIELD_MANAGER }, apply);
   await request(`create DaemonSet ${namespace}/${name}`, creation);
   try {
     const uncleaned = await waitFor(io, timeoutMs, () => observeCleanup(kube, namespace, name));

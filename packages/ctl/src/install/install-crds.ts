@@ -13,7 +13,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { reportWarnings } from "../cli/report.ts";
 import { inputError } from "../errors.ts";
 import { kubernetesSettings, openKube, request } from "../cluster/connection.ts";
-import { connect, FIELD_MANAGER, requestIfFound, waitFor } from "./kubernetes.ts";
+import { connect, HOOK_FIELD_MANAGER, requestIfFound, waitFor } from "./kubernetes.ts";
 import { checkNetworkSets, migrateNetworkSets } from "./migrate-network-sets.ts";
 
 // Write CRDs through the Kubernetes client's untyped API. Its typed API drops `enum`, `default` and `x-kubernetes-*`
@@ -63,7 +63,7 @@ export async function installCrds(io: CommandIo): Promise<void> {
       upgradedSets.push(definition.plural);
     }
     const body = lacksAddressRules ? withoutAddressRules(definition.manifest) : definition.manifest;
-    const patch = { ...CRDS, name, body, fieldManager: FIELD_MANAGER };
+    const patch = { ...CRDS, name, body, fieldManager: HOOK_FIELD_MANAGER };
     const serverSideApply = setHeaderOptions("Content-Type", PatchStrategy.ServerSideApply);
     await request(`apply CRD ${name}`, api.patchClusterCustomObject(patch, serverSideApply));
     await io.out.write(`CRD ${name} ${existing === undefined ? "created" : "configured"}\n`);
@@ -94,7 +94,7 @@ async function waitUntilServed(api: CustomObjectsApi, applied: readonly AppliedK
  */
 function isManagedByBulrush({ metadata }: V1CustomResourceDefinition): boolean {
   const writers = metadata?.managedFields?.filter(({ fieldsV1 = {} }) => "f:spec" in fieldsV1) ?? [];
-  return writers.length > 0 && writers.every(({ manager }) => manager === FIELD_MANAGER);
+  return writers.length > 0 && writers.every(({ manager }) => manager === HOOK_FIELD_MANAGER);
 }
 
 /** Returns the group in use. Throws if a setting or an ambiguity would leave every stored policy unenforced. */

@@ -9,7 +9,7 @@ import { CtlError } from "../errors.ts";
 const POLL_INTERVAL_MS = 1000;
 
 /** Identifies the writes of the hooks in `managedFields`. */
-export const FIELD_MANAGER = "bulrush";
+export const HOOK_FIELD_MANAGER = "bulrush";
 
 /** Creates an API client. Its idle connections do not keep the process alive. @throws CtlError for invalid settings. */
 export async function connect(settings: KubernetesDatastoreConfig): Promise<TypedKubeClient> {

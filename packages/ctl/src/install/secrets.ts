@@ -12,7 +12,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { kubernetesSettings, request } from "../cluster/connection.ts";
 import { inputError } from "../errors.ts";
 import { createAuthority, isIssued } from "./certificates.ts";
-import { connect, FIELD_MANAGER, requestIfFound } from "./kubernetes.ts";
+import { connect, HOOK_FIELD_MANAGER, requestIfFound } from "./kubernetes.ts";
 
 /** Objects that are replaced together. */
 export type SecretGroup =
@@ -190,7 +190,7 @@ export async function registerSecrets(io: CommandIo, options: SecretOptions): Pr
     request(
       "patch ValidatingWebhookConfiguration bulrush",
       admission.patchValidatingWebhookConfiguration(
-        { name: REGISTRATION, body, fieldManager: FIELD_MANAGER },
+        { name: REGISTRATION, body, fieldManager: HOOK_FIELD_MANAGER },
         setHeaderOptions("Content-Type", strategy),
       ),
     );
@@ -203,10 +203,10 @@ export async function registerSecrets(io: CommandIo, options: SecretOptions): Pr
     .filter(({ clientConfig }) => clientConfig !== undefined);
   const { metadata } = await patch({ webhooks }, PatchStrategy.StrategicMergePatch);
   // Give up the fields, or Helm 4's server-side apply would conflict once the values provide a CA or a token.
-  const index = metadata?.managedFields?.findIndex(({ manager }) => manager === FIELD_MANAGER) ?? -1;
+  const index = metadata?.managedFields?.findIndex(({ manager }) => manager === HOOK_FIELD_MANAGER) ?? -1;
   if (index >= 0) {
     const path = `/metadata/managedFields/${index}`;
-    const isOwn = { op: "test", path: `${path}/manager`, value: FIELD_MANAGER };
+    const isOwn = { op: "test", path: `${path}/manager`, value: HOOK_FIELD_MANAGER };
     await patch([isOwn, { op: "remove", path }], PatchStrategy.JsonPatch);
   }
   await io.out.write("ValidatingWebhookConfiguration bulrush configured\n");
@@ -254,7 +254,7 @@ class Store {
 
   async patch(name: string, body: object, strategy: PatchStrategy): Promise<void> {
     const force = strategy === PatchStrategy.ServerSideApply && { force: true };
-    const patch = { namespace: this.#namespace, name, body, fieldManager: FIELD_MANAGER, ...force };
+    const patch = { namespace: this.#namespace, name, body, fieldManager: HOOK_FIELD_MANAGER, ...force };
     const headers = setHeaderOptions("Content-Type", strategy);
     await request<unknown>(
       `write ${this.describe(name)}`,

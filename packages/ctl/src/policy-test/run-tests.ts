@@ -8,7 +8,7 @@ import {
   policyName,
   type SideVerdict,
 } from "@bulrush/verdict";
-import type { Explainer } from "../flow/explain-input.ts";
+import type { StateExplainer } from "../flow/explain-input.ts";
 import { type PolicyReader, type SourcedVerdict, withSources } from "../flow/find-source.ts";
 import type { PolicyTest } from "./test-file.ts";
 
@@ -39,7 +39,7 @@ export interface TestResult {
 }
 
 /** Evaluates every flow of a test, expanding Services to backends. A flow that cannot be evaluated fails the test. */
-export async function runTest(test: PolicyTest, explainer: Explainer, read: PolicyReader): Promise<TestResult> {
+export async function runTest(test: PolicyTest, explainer: StateExplainer, read: PolicyReader): Promise<TestResult> {
   let failures = 0;
   async function evaluate(flow: FlowText): Promise<FlowResult> {
     const parsed = parseFlow(flow, explainer.ends);

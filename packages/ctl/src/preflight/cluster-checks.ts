@@ -6,7 +6,7 @@ import { checkCalicoNode, checkCni, checkEnforcers, checkKubeProxy } from "./dae
 import { checkDistribution } from "./distributions.ts";
 import { checkDomainNames } from "./domain-names.ts";
 import { checkFeatures } from "./features.ts";
-import { type Checks, type Finding, notChecked, once } from "./finding.ts";
+import { type Checks, type PreflightFinding, notChecked, once } from "./finding.ts";
 import { checkBgp, checkHttpRules, checkVerdicts } from "./policies.ts";
 import {
   type NodeContainer,
@@ -19,7 +19,7 @@ import {
 } from "./read-cluster.ts";
 import { checkEbpf, checkEnvironment, checkSettings } from "./settings.ts";
 
-const onEachNode = (): readonly Finding[] =>
+const onEachNode = (): readonly PreflightFinding[] =>
   notChecked("this depends on the node", "Run `bulrushctl preflight --host` on each node, or in its agent pod");
 
 /** Returns the checks of the manifests at `paths`, or of the configured datastore if there are none. */
@@ -32,7 +32,7 @@ export function clusterChecks(paths: readonly string[], io: CommandIo): Checks {
   const calicoEnvs = once(async () => readEnvs(await containers(), "calico-node"));
   const agentEnvs = once(async () => readEnvs(await containers(), "bulrush-agent"));
   const onKubernetes = (
-    check: (found: readonly NodeContainer[]) => Promise<readonly Finding[]> | readonly Finding[],
+    check: (found: readonly NodeContainer[]) => Promise<readonly PreflightFinding[]> | readonly PreflightFinding[],
   ) =>
     config?.type === "kubernetes"
       ? async () => check(await containers())

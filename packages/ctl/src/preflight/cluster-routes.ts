@@ -1,7 +1,7 @@
 /** Checks that the agent leaves to BIRD the IPIP routes that Felix leaves to it. */
 import { clusterRoutesDefault, loadFelixConfig } from "@bulrush/config";
 import { isObject } from "@bulrush/model";
-import { fail, type Finding, pass, warn } from "./finding.ts";
+import { fail, type PreflightFinding, pass, warn } from "./finding.ts";
 import type { ContainerEnv, NodeContainer, PolicyInput } from "./read-cluster.ts";
 import { defaultLayers } from "./settings.ts";
 
@@ -14,7 +14,7 @@ export function checkClusterRoutes(
   containers: readonly NodeContainer[],
   calicoEnvs: readonly ContainerEnv[],
   agentEnvs: readonly ContainerEnv[],
-): readonly Finding[] {
+): readonly PreflightFinding[] {
   const fields = (kind: string, field: string): string[] =>
     input.resources.flatMap(({ resource: { kind: other, spec } }) =>
       other === kind && isObject(spec) && typeof spec[field] === "string" ? [spec[field]] : [],

@@ -3,7 +3,7 @@ import { readYamlDocument } from "@bulrush/kube/yaml";
 import { isObject } from "@bulrush/model";
 import type { V1Node } from "@kubernetes/client-node";
 import { distributionEnforcers } from "./distributions.ts";
-import { type Finding, notChecked, orPass, pass, warn } from "./finding.ts";
+import { type PreflightFinding, notChecked, orPass, pass, warn } from "./finding.ts";
 import { cniFinding, enforcerFinding, PRODUCTS } from "./products.ts";
 import type { NodeContainer } from "./read-cluster.ts";
 
@@ -14,7 +14,7 @@ function named(containers: readonly NodeContainer[], names: readonly string[] = 
 }
 
 /** Reports how calico-node is managed, which decides how its Felix can be disabled. */
-export function checkCalicoNode(containers: readonly NodeContainer[]): readonly Finding[] {
+export function checkCalicoNode(containers: readonly NodeContainer[]): readonly PreflightFinding[] {
   const findings = named(containers, ["calico-node"]).map(({ owner, daemonSet }) =>
     daemonSet.metadata?.ownerReferences?.some(({ apiVersion }) => apiVersion.startsWith("operator.tigera.io/"))
       ? warn(
@@ -26,7 +26,7 @@ export function checkCalicoNode(containers: readonly NodeContainer[]): readonly 
   return orPass(findings, "No DaemonSet runs calico-node");
 }
 
-export function checkCni(containers: readonly NodeContainer[]): readonly Finding[] {
+export function checkCni(containers: readonly NodeContainer[]): readonly PreflightFinding[] {
   // In a policy-only installation, calico-node does not install a CNI plugin.
   const calico = named(containers, ["calico-node"]).filter(({ daemonSet }) =>
     daemonSet.spec?.template.spec?.initContainers?.some(({ name }) => name === "install-cni"),
@@ -42,7 +42,10 @@ export function checkCni(containers: readonly NodeContainer[]): readonly Finding
   return findings.length > 0 ? findings : notChecked("no DaemonSet runs a known CNI plugin", ON_A_NODE);
 }
 
-export function checkEnforcers(nodes: readonly V1Node[], containers: readonly NodeContainer[]): readonly Finding[] {
+export function checkEnforcers(
+  nodes: readonly V1Node[],
+  containers: readonly NodeContainer[],
+): readonly PreflightFinding[] {
   const findings = PRODUCTS.flatMap((product) =>
     named(containers, product.containers)
       .filter(({ commandLine }) => product.enforces === true || product.enforces?.test(commandLine))
@@ -54,8 +57,8 @@ export function checkEnforcers(nodes: readonly V1Node[], containers: readonly No
   );
 }
 
-export async function checkKubeProxy(containers: readonly NodeContainer[]): Promise<readonly Finding[]> {
-  const findings: Finding[] = [];
+export async function checkKubeProxy(containers: readonly NodeContainer[]): Promise<readonly PreflightFinding[]> {
+  const findings: PreflightFinding[] = [];
   for (const proxy of named(containers, ["kube-proxy"])) {
     if (proxy.daemonSet.spec?.template.spec?.os?.name === "windows") continue;
     const mode = await proxyMode(proxy);

@@ -1,6 +1,6 @@
 /** Recognizes a Kubernetes distribution by its Nodes. The directories follow the chart's files in `values/`. */
 import type { V1Node } from "@kubernetes/client-node";
-import { fail, type Finding, orPass, pass, warn } from "./finding.ts";
+import { fail, type PreflightFinding, orPass, pass, warn } from "./finding.ts";
 import { enforcerFinding } from "./products.ts";
 import type { NodeContainer } from "./read-cluster.ts";
 
@@ -102,7 +102,10 @@ function recognize(nodes: readonly V1Node[]): { distribution: Distribution; firs
 }
 
 /** Names the distribution's values file, and compares the CNI directories of an installed agent with the runtime's. */
-export function checkDistribution(nodes: readonly V1Node[], containers: readonly NodeContainer[]): readonly Finding[] {
+export function checkDistribution(
+  nodes: readonly V1Node[],
+  containers: readonly NodeContainer[],
+): readonly PreflightFinding[] {
   const agent = containers.find(({ container }) => container.name === "bulrush-agent");
   const volumes = agent?.daemonSet.spec?.template.spec?.volumes ?? [];
   const pathOf = (volume: string): string | undefined => volumes.find(({ name }) => name === volume)?.hostPath?.path;
@@ -128,7 +131,10 @@ export function checkDistribution(nodes: readonly V1Node[], containers: readonly
 }
 
 /** Reports the enforcers that a distribution runs without a DaemonSet that other checks would recognize. */
-export function distributionEnforcers(nodes: readonly V1Node[], containers: readonly NodeContainer[]): Finding[] {
+export function distributionEnforcers(
+  nodes: readonly V1Node[],
+  containers: readonly NodeContainer[],
+): PreflightFinding[] {
   return recognize(nodes).flatMap(({ distribution: { enforcer }, own }) => {
     const evidence = own.map((node) => enforcer?.evidence(node, containers)).find((text) => text !== undefined);
     return enforcer === undefined || evidence === undefined ? [] : enforcerFinding(enforcer, evidence);

@@ -6,7 +6,7 @@ import { canonicalAddresses, familyOf } from "@bulrush/ip";
 import { serviceAddresses, type Update } from "@bulrush/model";
 import type { PolicyID } from "@bulrush/proto";
 import { Explainer, StoredServices } from "@bulrush/verdict";
-import { fail, type Finding, notChecked, orPass } from "./finding.ts";
+import { fail, type PreflightFinding, notChecked, orPass } from "./finding.ts";
 import type { ContainerEnv, NodeContainer, PolicyInput } from "./read-cluster.ts";
 import { CHART_ENV, defaultLayers } from "./settings.ts";
 
@@ -28,7 +28,7 @@ export function checkDomainNames(
   containers: readonly NodeContainer[],
   agentEnvs: readonly ContainerEnv[],
   isComplete: boolean,
-): readonly Finding[] {
+): readonly PreflightFinding[] {
   if (!input.updates.some(hasDomainNames)) return [];
   const layers = defaultLayers(input);
   const settings = loadFelixConfig({ env: agentEnvs[0]?.values ?? CHART_ENV, layers }).values;
@@ -82,7 +82,10 @@ function ownNameservers({ resources }: PolicyInput): Map<string, string> {
   return servers;
 }
 
-function checkService({ name, addresses, endpoints }: ResolverService, isComplete: boolean): readonly Finding[] {
+function checkService(
+  { name, addresses, endpoints }: ResolverService,
+  isComplete: boolean,
+): readonly PreflightFinding[] {
   if (addresses.length > 0 && endpoints.length > 0) return [];
   const problem = `Service ${name} ${addresses.length === 0 ? "is missing or has no cluster IP" : "has no endpoints"}`;
   if (!isComplete) return notChecked(`${problem} in the manifests`, "Run the command without -f");
@@ -135,7 +138,7 @@ function* checkQueries(
   endpoints: readonly Resolver[],
   pods: readonly string[],
   explainer: Explainer,
-): Generator<Finding> {
+): Generator<PreflightFinding> {
   const denied = endpoints.length === 0 ? [] : deniedPods(endpoints, pods, explainer);
   if (denied.length > 0)
     yield fail(
@@ -150,7 +153,7 @@ function* checkCache(
   pods: readonly string[],
   explainer: Explainer,
   settings: FelixConfig,
-): Generator<Finding> {
+): Generator<PreflightFinding> {
   if (settings.DefaultEndpointToHostAction === "DROP")
     yield fail(
       "DefaultEndpointToHostAction drops the queries of all pods to NodeLocal DNSCache",

@@ -1,6 +1,6 @@
 /** Checks for the features of Felix that Bulrush does not implement, by what turns each of them on in Calico. */
 import { isObject, objectName, type Resource } from "@bulrush/model";
-import { fail, type Finding, orPass } from "./finding.ts";
+import { fail, type PreflightFinding, orPass } from "./finding.ts";
 import type { ContainerEnv, PolicyInput } from "./read-cluster.ts";
 import { hostEncryptionSources, sourcesWhere } from "./settings.ts";
 
@@ -61,7 +61,7 @@ export function checkFeatures(
   input: PolicyInput,
   envs: readonly ContainerEnv[],
   migrations: readonly Resource[],
-): readonly Finding[] {
+): readonly PreflightFinding[] {
   const resources = input.resources.map(({ resource }) => resource);
   const floatingSources = sourcesWhere(input, envs, (settings) => settings["FloatingIPs"] === "Enabled");
   const floating = {

@@ -2,7 +2,7 @@ import { messageOf } from "@bulrush/base";
 import { isOperational } from "../errors.ts";
 
 /** One result of a check. Every result other than a pass has a remedy. */
-export interface Finding {
+export interface PreflightFinding {
   readonly status: "pass" | "warn" | "fail";
   /** Describes the result and names the affected object. */
   readonly message: string;
@@ -11,24 +11,24 @@ export interface Finding {
 }
 
 /** A finding as printed in JSON, with the name of its check. */
-export interface CheckResult extends Finding {
+export interface CheckResult extends PreflightFinding {
   readonly check: string;
 }
 
 /** Checks by name, in output order. A check throws if it cannot read its input, and has no finding if nothing needs it. */
-export type Checks = Readonly<Record<string, () => readonly Finding[] | Promise<readonly Finding[]>>>;
+export type Checks = Readonly<Record<string, () => readonly PreflightFinding[] | Promise<readonly PreflightFinding[]>>>;
 
-export const pass = (message: string): Finding => ({ status: "pass", message, remedy: "" });
-export const warn = (message: string, remedy: string): Finding => ({ status: "warn", message, remedy });
-export const fail = (message: string, remedy: string): Finding => ({ status: "fail", message, remedy });
+export const pass = (message: string): PreflightFinding => ({ status: "pass", message, remedy: "" });
+export const warn = (message: string, remedy: string): PreflightFinding => ({ status: "warn", message, remedy });
+export const fail = (message: string, remedy: string): PreflightFinding => ({ status: "fail", message, remedy });
 
 /** Returns the findings, or a pass with `message` if there are none. */
-export function orPass(findings: readonly Finding[], message: string): readonly Finding[] {
+export function orPass(findings: readonly PreflightFinding[], message: string): readonly PreflightFinding[] {
   return findings.length > 0 ? findings : [pass(message)];
 }
 
 /** Returns the finding of a check that this invocation cannot make. */
-export function notChecked(reason: string, remedy: string): readonly Finding[] {
+export function notChecked(reason: string, remedy: string): readonly PreflightFinding[] {
   return [warn(`Not checked: ${reason}`, remedy)];
 }
 

@@ -11,7 +11,7 @@ import { inputError, isOperational } from "../errors.ts";
 import { requestIfFound } from "../install/kubernetes.ts";
 import { checkCni, checkEnforcers } from "./daemon-sets.ts";
 import { checkDistribution } from "./distributions.ts";
-import type { Finding } from "./finding.ts";
+import type { PreflightFinding } from "./finding.ts";
 import { type NodeContainer, readNodeContainers, readNodes } from "./read-cluster.ts";
 
 const CALICO_GROUPS = ["projectcalico.org/v3", "crd.projectcalico.org/v1"];
@@ -64,7 +64,10 @@ async function isInitialized(config: KubernetesDatastoreConfig): Promise<boolean
  * Returns the finding of an unsupported CNI plugin that runs on every Linux node. One that is left over, covers only some
  * nodes or runs beside a supported plugin may not attach the pods that Bulrush is to protect.
  */
-function provedIncompatibility(nodes: readonly V1Node[], containers: readonly NodeContainer[]): Finding | undefined {
+function provedIncompatibility(
+  nodes: readonly V1Node[],
+  containers: readonly NodeContainer[],
+): PreflightFinding | undefined {
   const linuxNodes = nodes.filter(({ metadata }) => metadata?.labels?.["kubernetes.io/os"] !== "windows");
   const hasReadyNode = linuxNodes.some(({ status }) =>
     status?.conditions?.some((condition) => condition.type === "Ready" && condition.status === "True"),

@@ -18,7 +18,7 @@ import {
 import { isObject } from "@bulrush/model";
 import { queryAgent } from "../agent/agent-client.ts";
 import { inputError } from "../errors.ts";
-import { type Checks, fail, type Finding, notChecked, once, orPass, pass, warn } from "./finding.ts";
+import { type Checks, fail, type PreflightFinding, notChecked, once, orPass, pass, warn } from "./finding.ts";
 import { cniFinding, ebpfFinding, enforcerFinding, PRODUCTS } from "./products.ts";
 
 const MIN_KERNEL = "5.10";
@@ -56,7 +56,7 @@ function asRoot<T>(inspect: () => T): () => Promise<T> {
 
 const isLegacy = ({ subject }: { readonly subject: string }): boolean => subject.endsWith("-legacy");
 
-function checkLegacy({ leftovers }: HostFirewallReport): readonly Finding[] {
+function checkLegacy({ leftovers }: HostFirewallReport): readonly PreflightFinding[] {
   const findings = leftovers.filter(isLegacy).map(({ message, remedy }) => fail(message, remedy));
   return orPass(findings, "iptables-legacy has no rules of Felix");
 }
@@ -65,7 +65,7 @@ function checkForwarding(
   { leftovers, blocked, handled }: HostFirewallReport,
   { dropPolicies }: KernelInspection,
   { IptablesAcceptRules, NftablesFilterAllowAction }: FelixConfig,
-): readonly Finding[] {
+): readonly PreflightFinding[] {
   const dependencies = IptablesAcceptRules === "Enabled" ? [] : leftovers.filter((problem) => !isLegacy(problem));
   const findings = [...dependencies, ...(blocked ?? [])].map(({ message, remedy }) => fail(message, remedy));
   for (const chain of handled) {
@@ -92,8 +92,8 @@ function checkForwarding(
   ];
 }
 
-function checkKernel({ optional, required }: KernelInspection, settings: FelixConfig): readonly Finding[] {
-  const findings: Finding[] = [];
+function checkKernel({ optional, required }: KernelInspection, settings: FelixConfig): readonly PreflightFinding[] {
+  const findings: PreflightFinding[] = [];
   if (required.length === 0) findings.push(pass(`Linux ${release()} has every feature that the agent requires`));
   else {
     const { message, remedy } = describeMissing(required);
@@ -112,7 +112,7 @@ function checkKernel({ optional, required }: KernelInspection, settings: FelixCo
   return findings;
 }
 
-function checkCni(directory: string): readonly Finding[] {
+function checkCni(directory: string): readonly PreflightFinding[] {
   const config = readCniConfig(directory);
   if (config === undefined)
     return notChecked(
@@ -130,7 +130,7 @@ function checkCni(directory: string): readonly Finding[] {
 }
 
 /** Repeats the agent's verdict on the CNI gate, because only the agent has observed the container runtime over time. */
-async function checkGate(settings: FelixConfig): Promise<readonly Finding[]> {
+async function checkGate(settings: FelixConfig): Promise<readonly PreflightFinding[]> {
   if (settings.ShadowMode || !(settings.CNIGateEnabled || settings.NetworkingEnabled)) return [];
   try {
     const { components } = await queryAgent<{ components: { name: string; ready?: boolean; detail: string }[] }>(
@@ -148,7 +148,7 @@ async function checkGate(settings: FelixConfig): Promise<readonly Finding[]> {
 }
 
 /** Only the agent knows whether a domain name rule selects a pod on this node, and which resolver that pod uses. */
-async function checkDomainNames(settings: FelixConfig): Promise<readonly Finding[]> {
+async function checkDomainNames(settings: FelixConfig): Promise<readonly PreflightFinding[]> {
   const report = queryAgent<HostReport>({ get: () => settings.AdminSocketPath }, "/api/v1/endpoints");
   const { problems = [], notices = [] } = await report.catch((): Partial<HostReport> => ({}));
   return [...problems, ...notices]
@@ -156,7 +156,7 @@ async function checkDomainNames(settings: FelixConfig): Promise<readonly Finding
     .map(({ message, remedy }) => fail(message, remedy));
 }
 
-function checkKubeProxy({ devices, tables, filterChains }: KernelInspection): readonly Finding[] {
+function checkKubeProxy({ devices, tables, filterChains }: KernelInspection): readonly PreflightFinding[] {
   if (devices.has("kube-ipvs0")) return [pass("kube-proxy uses ipvs mode")];
   if (tables.some(({ name }) => name === "kube-proxy")) return [pass("kube-proxy uses nftables mode")];
   if (filterChains.has(KUBE_PROXY_CHAIN)) return [pass("kube-proxy uses iptables mode")];
@@ -168,7 +168,7 @@ function checkKubeProxy({ devices, tables, filterChains }: KernelInspection): re
   ];
 }
 
-function checkEnforcers(kernel: KernelInspection): readonly Finding[] {
+function checkEnforcers(kernel: KernelInspection): readonly PreflightFinding[] {
   const findings = PRODUCTS.flatMap((product) => {
     const { devices = [], tables = [], chains = [] } = product;
     const [evidence] = [
@@ -182,7 +182,7 @@ function checkEnforcers(kernel: KernelInspection): readonly Finding[] {
 }
 
 /** Felix's eBPF dataplane creates the veth pair bpfin.cali and bpfout.cali for the host's Service traffic. */
-function checkEbpf({ devices }: KernelInspection): readonly Finding[] {
+function checkEbpf({ devices }: KernelInspection): readonly PreflightFinding[] {
   const findings = devices.has("bpfin.cali") ? [ebpfFinding("device bpfin.cali")] : [];
   return orPass(findings, "This node has no devices of Felix's eBPF dataplane");
 }

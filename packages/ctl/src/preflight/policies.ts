@@ -3,7 +3,7 @@ import { formatProblem, type Problem, problemOf, resourceIdOf } from "@bulrush/c
 import { withStoredTypes } from "@bulrush/datastore";
 import { applyDefaults, CALICO_V3, errorAt, isObject, type Resource, sameValue } from "@bulrush/model";
 import { compatibilityWarnings } from "@bulrush/analysis/lint";
-import { fail, type Finding, orPass, warn } from "./finding.ts";
+import { fail, type PreflightFinding, orPass, warn } from "./finding.ts";
 import type { ContainerEnv, PolicyInput } from "./read-cluster.ts";
 import { sourcesWhere } from "./settings.ts";
 
@@ -31,7 +31,7 @@ function warningsOf(input: PolicyInput): Problem[] {
 }
 
 /** Felix enforces `http` only through its policy-sync socket, so the rules fail the check only if that is enabled. */
-export function checkHttpRules(input: PolicyInput, envs: readonly ContainerEnv[]): readonly Finding[] {
+export function checkHttpRules(input: PolicyInput, envs: readonly ContainerEnv[]): readonly PreflightFinding[] {
   const isEnforced = sourcesWhere(input, envs, (settings) => Boolean(settings["PolicySyncPathPrefix"])).length > 0;
   const findings = warningsOf(input)
     .filter(({ code }) => code === HTTP)
@@ -40,7 +40,7 @@ export function checkHttpRules(input: PolicyInput, envs: readonly ContainerEnv[]
 }
 
 /** Reports every object that Bulrush would enforce differently from Felix. */
-export function checkVerdicts(input: PolicyInput): readonly Finding[] {
+export function checkVerdicts(input: PolicyInput): readonly PreflightFinding[] {
   const problems = [
     ...input.problems.filter(({ severity, kind }) => severity === "error" && kind !== "FelixConfiguration"),
     ...(input.stored ?? []).flatMap(typesProblems),
@@ -70,7 +70,7 @@ function typesProblems(resource: Resource): Problem[] {
 }
 
 /** Uses calico-node's backend if it is known, and otherwise the resources that imply BGP. */
-export function checkBgp({ resources }: PolicyInput, envs: readonly ContainerEnv[]): readonly Finding[] {
+export function checkBgp({ resources }: PolicyInput, envs: readonly ContainerEnv[]): readonly PreflightFinding[] {
   const usesBgp = ({ kind, spec }: Resource): boolean =>
     kind === "BGPPeer" ||
     kind === "BGPConfiguration" ||

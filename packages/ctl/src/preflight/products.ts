@@ -1,4 +1,4 @@
-import { fail, type Finding, pass, warn } from "./finding.ts";
+import { fail, type PreflightFinding, pass, warn } from "./finding.ts";
 
 /** Another networking product, and the traces that it leaves in a cluster and on a node. */
 interface Product {
@@ -84,7 +84,7 @@ export const PRODUCTS: readonly Product[] = [
 ];
 
 /** Returns the result for a CNI plugin. `evidence` names the DaemonSet or file. */
-export function cniFinding({ name, cni }: Product, evidence: string): Finding {
+export function cniFinding({ name, cni }: Product, evidence: string): PreflightFinding {
   if (cni === "supported") return pass(`${name} is supported (${evidence})`);
   return fail(
     `${name} forwards pod traffic outside nftables, so Bulrush cannot enforce policy (${evidence})`,
@@ -92,14 +92,17 @@ export function cniFinding({ name, cni }: Product, evidence: string): Finding {
   );
 }
 
-export function enforcerFinding({ name, disable }: Pick<Product, "name" | "disable">, evidence: string): Finding {
+export function enforcerFinding(
+  { name, disable }: Pick<Product, "name" | "disable">,
+  evidence: string,
+): PreflightFinding {
   return warn(
     `${name} also enforces network policy (${evidence}), so it can deny traffic that Bulrush allows`,
     disable ?? "Disable its policy enforcement and remove its rules",
   );
 }
 
-export function ebpfFinding(evidence: string): Finding {
+export function ebpfFinding(evidence: string): PreflightFinding {
   return fail(
     `Felix uses the eBPF dataplane (${evidence}). Its programs would stay attached, and Bulrush does not implement Services`,
     "Run kube-proxy, set bpfEnabled to false (operator: linuxDataplane), and let Felix remove its programs before you migrate",

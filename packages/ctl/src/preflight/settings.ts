@@ -10,7 +10,7 @@ import {
 } from "@bulrush/config";
 import { sameValue } from "@bulrush/model";
 import type { ManifestInput } from "../input/manifests.ts";
-import { fail, type Finding, orPass, warn } from "./finding.ts";
+import { fail, type PreflightFinding, orPass, warn } from "./finding.ts";
 import { ebpfFinding } from "./products.ts";
 import type { ContainerEnv } from "./read-cluster.ts";
 
@@ -88,7 +88,7 @@ export function hostEncryptionSources(input: ManifestInput, envs: readonly Conta
   return [...sources];
 }
 
-export function checkEbpf(input: ManifestInput, envs: readonly ContainerEnv[]): readonly Finding[] {
+export function checkEbpf(input: ManifestInput, envs: readonly ContainerEnv[]): readonly PreflightFinding[] {
   const sources = sourcesWhere(input, envs, (settings) => settings["BPFEnabled"] === true);
   return orPass(sources.map(ebpfFinding), `No ${scopeOf(envs)} enables the eBPF dataplane`);
 }
@@ -98,7 +98,7 @@ function scopeOf(envs: readonly ContainerEnv[]): string {
 }
 
 /** Reports settings that are without effect, unknown or invalid. */
-export function checkSettings(input: ManifestInput, envs: readonly ContainerEnv[]): readonly Finding[] {
+export function checkSettings(input: ManifestInput, envs: readonly ContainerEnv[]): readonly PreflightFinding[] {
   // Rules between settings do not hold for one source alone.
   const single = (problems: LoadedConfig<FelixConfig>["errors"]) => problems.filter(({ source }) => source !== "rules");
   const findings = loadEach(input, envs).flatMap(({ prefix, errors, warnings }) => [
@@ -126,7 +126,7 @@ function usesPodCidr(env: Variables): boolean {
 /**
  * Compares the datastore variables, which have no FELIX_ prefix and decide which policies and routes the agent sees.
  */
-function* datastoreFindings({ owner, values }: ContainerEnv, agentEnv: Variables): Iterable<Finding> {
+function* datastoreFindings({ owner, values }: ContainerEnv, agentEnv: Variables): Iterable<PreflightFinding> {
   if (usesEtcd(values) && !usesEtcd(agentEnv))
     yield fail(
       `${owner} uses the etcd datastore, but the chart reads the Kubernetes API, so the agent would see none of Calico's policies and pools`,
@@ -147,9 +147,9 @@ export function checkEnvironment(
   input: ManifestInput,
   calicoEnvs: readonly ContainerEnv[],
   agentEnvs: readonly ContainerEnv[],
-): readonly Finding[] {
+): readonly PreflightFinding[] {
   const stacks = layerStacks(input);
-  const findings = new Map<string, Finding>();
+  const findings = new Map<string, PreflightFinding>();
   const report = (message: string, remedy: string): void => void findings.set(message, warn(message, remedy));
   for (const calicoEnv of calicoEnvs) {
     const { owner, values: env, unresolved, secrets } = calicoEnv;

@@ -30,7 +30,7 @@ import { listResources } from "./list-resources.ts";
  * that would exceed `budget`, once the valid `manifests` are written. As in calicoctl, a conflict that is already stored
  * does not block an update. The check is not atomic with the writes.
  */
-export async function findConflicts(
+export async function findPoolConflicts(
   writer: DatastoreWriter,
   manifests: readonly ManifestResource[],
   budget: Budget | undefined,

@@ -3,7 +3,7 @@ import { execSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { test, type TestContext } from "node:test";
 import { closing, systemClock } from "@bulrush/base";
-import { type Flow, openPacketQueue, type QueuedPacket } from "@bulrush/netlink";
+import { type ConntrackFlow, openPacketQueue, type QueuedPacket } from "@bulrush/netlink";
 import { openNftConnection, Transaction } from "@bulrush/nftables";
 import { kernelTests, waitFor } from "@bulrush/testkit";
 import { queueStatement } from "../config/kernel-features.ts";
@@ -137,7 +137,7 @@ kernelTests(import.meta.filename, () => {
     // Like the policy table, this rule keeps conntrack in use.
     shell("nft add rule ip test input ct state new");
     const tuple = { source: "10.0.0.1", destination: "10.0.0.2", sourcePort: 1, destinationPort: 2 };
-    const flow: Flow = { family: 4, protocol: 6, original: tuple, reply: tuple, status: 0, mark: 0, zone: 0 };
+    const flow: ConntrackFlow = { family: 4, protocol: 6, original: tuple, reply: tuple, status: 0, mark: 0, zone: 0 };
     for (const nowMs of [0, 1000, 120_000]) {
       const blocklist = new FlowBlocklist();
       const now = { monotonicMs: nowMs, unixMs: nowMs };
@@ -152,13 +152,13 @@ kernelTests(import.meta.filename, () => {
   test("a packet that is lost to another program's removal of a hook is counted", options, async (t) => {
     const { drops, packet } = await holdPacket(t);
     shell("nft 'table ip other { chain c { type filter hook forward priority 0; }; }'; nft delete table ip other");
-    packet.release("accept");
+    packet.setVerdict("accept");
     await waitFor("the loss is counted", () => assert.deepEqual(drops, { "queue-flushed": 1 }));
   });
 
   test("closing a full queue releases its unread packets, and counts those that did not fit", options, async (t) => {
     const { drops, nft, packet, queue } = await holdPacket(t);
-    packet.release("drop");
+    packet.setVerdict("drop");
     shell("nft 'table ip test { chain after { type filter hook input priority 0; udp dport 7 counter; }; }'");
     sendPackets(4200);
     await queue.close();

@@ -172,7 +172,7 @@ export function createReconcilers(
     { name: "mtu-file", reconciler: new MtuFile(config, underlay) },
     { name: "interface-sysctls", reconciler: sysctls, refresh: "interfaces" },
     { name: "iptables-takeover", reconciler: new IptablesTakeover(host) },
-    { name: "packet-release", reconciler: { apply: () => hold.release() } },
+    { name: "packet-release", reconciler: { apply: () => hold.reinject() } },
 
     // Health checks and status reports run last, so that they see the result of this apply.
     { name: "forwarding-check", reconciler: new ForwardingCheck(host) },

@@ -1,11 +1,11 @@
-import type { Flow, FlowEntry } from "@bulrush/netlink";
+import type { ConntrackFlow, FlowEntry } from "@bulrush/netlink";
 import type { FlowAccess } from "../kernel/kernel.ts";
 import type { FakeRoutes } from "./fake-routes.ts";
 
 /** Fake conntrack table. Records the addresses whose entries were listed for deletion, and the routes at that time. */
 export class FakeFlows implements FlowAccess {
   /** The conntrack entries in the table. */
-  tracked: Flow[] = [];
+  tracked: ConntrackFlow[] = [];
   /** Number of conntrack dumps. */
   dumpCount = 0;
   readonly deleted: string[] = [];
@@ -37,11 +37,11 @@ export class FakeFlows implements FlowAccess {
       }));
   }
 
-  forEachFlow(visit: (flow: Flow) => void, markMask = 0): void {
+  forEachFlow(visit: (flow: ConntrackFlow) => void, markMask = 0): void {
     for (const flow of this.tracked) if ((~flow.mark & markMask) === 0) visit(flow);
   }
 
-  deleteFlowsWhere(matches: (flow: Flow) => boolean, beforeDelete?: () => void): number {
+  deleteFlowsWhere(matches: (flow: ConntrackFlow) => boolean, beforeDelete?: () => void): number {
     this.dumpCount++;
     if (this.failing === "*") throw new Error("EBUSY");
     const before = this.tracked.length;

@@ -1,10 +1,10 @@
 import type { InspectableDataplane } from "../api/handle.ts";
 
-export type Method = keyof InspectableDataplane;
+export type WorkerMethod = keyof InspectableDataplane;
 
 /** A call of one of the dataplane's methods. With a `requestId`, the worker sends the result back. */
 export interface ToWorker {
-  readonly method: Method;
+  readonly method: WorkerMethod;
   readonly args: readonly unknown[];
   readonly requestId?: number;
 }

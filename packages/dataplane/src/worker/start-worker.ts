@@ -6,7 +6,7 @@ import { type DriftReport, NOT_READY } from "../api/drift-report.ts";
 import { DataplaneError } from "../api/errors.ts";
 import type { DataplaneEvents, DataplaneWorkerOptions, InspectableDataplane, DataplaneInputs } from "../api/handle.ts";
 import type { Resolution } from "../api/resolution.ts";
-import type { FromWorker, Method, ToWorker } from "./protocol.ts";
+import type { FromWorker, WorkerMethod, ToWorker } from "./protocol.ts";
 
 /**
  * Starts the dataplane in a worker thread, in the process's network namespace. Resolves once the worker is running.
@@ -110,7 +110,7 @@ class WorkerHandle implements InspectableDataplane {
   }
 
   /** Resolves with the method's result, or with `fallback` if the worker exits first. */
-  #request<T>(method: Method, args: readonly unknown[], fallback: T): Promise<T> {
+  #request<T>(method: WorkerMethod, args: readonly unknown[], fallback: T): Promise<T> {
     if (this.#isClosed) return Promise.resolve(fallback);
     const requestId = this.#nextRequestId++;
     return new Promise((resolve) => {
@@ -124,7 +124,7 @@ class WorkerHandle implements InspectableDataplane {
     this.#coveringMark = undefined;
   }
 
-  #call<M extends Method>(method: M, ...args: Parameters<Required<InspectableDataplane>[M]>): void {
+  #call<M extends WorkerMethod>(method: M, ...args: Parameters<Required<InspectableDataplane>[M]>): void {
     if (!this.#isClosed) this.#worker.postMessage({ method, args } satisfies ToWorker);
   }
 

@@ -18,7 +18,7 @@ export interface ClusterAttributes {
 }
 
 /** Returns the spec of a ClusterInformation, or an empty spec if it is missing or not an object. */
-export function clusterInformationSpec(resource: Resource | undefined): ClusterInformationSpec {
+export function specOfClusterInformation(resource: Resource | undefined): ClusterInformationSpec {
   return fieldsOf(resource?.spec) as ClusterInformationSpec;
 }
 
@@ -33,7 +33,7 @@ export function nextClusterInformation(
   { version, clusterType }: ClusterAttributes,
   newGuid: () => string,
 ): Resource | undefined {
-  const spec = clusterInformationSpec(existing);
+  const spec = specOfClusterInformation(existing);
   const type = appendTokens(spec.clusterType ?? "", clusterType);
   const next: ClusterInformationSpec = {
     ...spec,

@@ -4,7 +4,7 @@ import { CALICO_V3, type Resource } from "@bulrush/model";
 import { ManualClock } from "@bulrush/testkit";
 import { datastoreCodeOf, DatastoreError, type DatastoreErrorCode } from "../api/errors.ts";
 import { memoryWriter } from "../testing/memory-writer.ts";
-import { clusterInformationSpec, nextClusterInformation } from "./cluster-information.ts";
+import { specOfClusterInformation, nextClusterInformation } from "./cluster-information.ts";
 import { ensureInitialized } from "./ensure-initialized.ts";
 import { findLegacyData, legacyDataError } from "./legacy-data.ts";
 
@@ -67,7 +67,7 @@ test("ensureInitialized() creates ClusterInformation and the three tiers, once",
     "create Tier default",
     "create Tier kube-baseline",
   ]);
-  assert.deepEqual(clusterInformationSpec(writer.find("ClusterInformation", "default")), {
+  assert.deepEqual(specOfClusterInformation(writer.find("ClusterInformation", "default")), {
     clusterType: "typha,kdd",
     clusterGUID: GUID,
     datastoreReady: true,
@@ -83,7 +83,7 @@ test("ensureInitialized() creates ClusterInformation and the three tiers, once",
 test("ensureInitialized() adds kdd only for the Kubernetes datastore", async () => {
   const writer = memoryWriter({ type: "etcdv3" });
   await ensureInitialized(writer, options());
-  assert.equal(clusterInformationSpec(writer.find("ClusterInformation", "default")).clusterType, "typha");
+  assert.equal(specOfClusterInformation(writer.find("ClusterInformation", "default")).clusterType, "typha");
 });
 
 const failures: readonly [
@@ -129,7 +129,7 @@ test("ensureInitialized() rereads and retries one second after a conflict", asyn
     "create ClusterInformation default",
     "update ClusterInformation default",
   ]);
-  assert.deepEqual(clusterInformationSpec(writer.find("ClusterInformation", "default")), {
+  assert.deepEqual(specOfClusterInformation(writer.find("ClusterInformation", "default")), {
     clusterGUID: "theirs",
     datastoreReady: false,
     clusterType: "typha,kdd",
@@ -248,6 +248,6 @@ test("ensureInitialized() records nothing if it may not read the configuration",
       : writer.get(id, signal);
   await ensureInitialized({ ...writer, get }, options());
   const stored = writer.find("ClusterInformation", "default");
-  assert.equal(clusterInformationSpec(stored).clusterGUID, GUID);
+  assert.equal(specOfClusterInformation(stored).clusterGUID, GUID);
   assert.equal(stored?.metadata.annotations, undefined);
 });

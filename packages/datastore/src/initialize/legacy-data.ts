@@ -1,6 +1,6 @@
 import type { DatastoreWriter } from "../api/writer.ts";
 import { datastoreCodeOf, DatastoreError } from "../api/errors.ts";
-import { CLUSTER_INFORMATION_ID, clusterInformationSpec } from "./cluster-information.ts";
+import { CLUSTER_INFORMATION_ID, specOfClusterInformation } from "./cluster-information.ts";
 
 /** The annotation of ClusterInformation that marks a completed conversion. Its value is the old Calico version. */
 export const CONVERTED_ANNOTATION = "bulrush.io/converted-from";
@@ -32,7 +32,7 @@ export async function findLegacyData(writer: DatastoreWriter, signal: AbortSigna
     });
   const information = await ifAllowed(writer.get(CLUSTER_INFORMATION_ID, signal));
   if (information?.resource.metadata.annotations?.[CONVERTED_ANNOTATION] !== undefined) return undefined;
-  const version = clusterInformationSpec(information?.resource).calicoVersion ?? "";
+  const version = specOfClusterInformation(information?.resource).calicoVersion ?? "";
   if (version !== "") {
     const where = "ClusterInformation default";
     return majorOf(version, where) >= 3 ? undefined : { version, where };

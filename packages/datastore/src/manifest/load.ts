@@ -2,7 +2,7 @@ import { promises as fs } from "node:fs";
 import { basename, relative } from "node:path";
 import { pushAll } from "@bulrush/base";
 import {
-  identityOf,
+  resourceIdentity,
   type ManifestResource,
   mergeManifests,
   type Problem,
@@ -13,7 +13,13 @@ import { isObject, sameValue, warningAt } from "@bulrush/model";
 import pMap from "p-map";
 import { hasManifestExtension, isToolPath, kubectlItemsOf, mayDefineObjects, walkDirectory } from "./kubectl.ts";
 import { asDatastoreError, FILE_CONCURRENCY, listManifestFiles, type ManifestFile } from "./list-files.ts";
-import { EMPTY_MANIFEST, type ManifestObject, type ParsedManifest, parseManifest, readObject } from "./parse.ts";
+import {
+  EMPTY_MANIFEST,
+  type ManifestObject,
+  type ParsedManifest,
+  parseManifest,
+  readManifestObject,
+} from "./parse.ts";
 import {
   DEFAULT_MAX_FILE_BYTES,
   DEFAULT_MAX_FILES,
@@ -52,7 +58,7 @@ export async function loadManifests(path: string, options: LoadOptions = {}): Pr
   const problems: Problem[] = [];
   const parsed: ParsedManifest[] = [];
   const parse: ManifestParser = (text, file) =>
-    parseManifest(text, file, (object) => readObject(object, options.namespace));
+    parseManifest(text, file, (object) => readManifestObject(object, options.namespace));
   if (path === "-") parsed.push(await readStream(options.stdin ?? process.stdin, maxFileBytes, parse));
   else if (await isDirectory(path)) {
     const listing = await listManifestFiles(path, maxFiles);
@@ -77,7 +83,7 @@ export async function loadAppliedManifests(path: string, options: LoadOptions = 
     let hasObjects = false;
     const read = (object: ManifestObject): ParsedManifest => {
       hasObjects ||= isObject(object.value) && "apiVersion" in object.value && "metadata" in object.value;
-      return readObject(object, options.namespace);
+      return readManifestObject(object, options.namespace);
     };
     const parsed = parseManifest(text, file, read, kubectlItemsOf);
     return !isTool || hasObjects || /^\W*apiVersion\b/m.test(text) ? parsed : EMPTY_MANIFEST;
@@ -92,9 +98,9 @@ export async function loadAppliedManifests(path: string, options: LoadOptions = 
       : readManifestFile(file, file, maxFileBytes, parse);
   const parsed = await pMap(files, readInput, { concurrency: FILE_CONCURRENCY });
   const definitions = parsed.flatMap(({ resources }) => resources);
-  const last = new Map(definitions.map((entry) => [identityOf(entry.resource), entry]));
+  const last = new Map(definitions.map((entry) => [resourceIdentity(entry.resource), entry]));
   const replaced = definitions.flatMap((entry) => {
-    const winner = last.get(identityOf(entry.resource)) ?? entry;
+    const winner = last.get(resourceIdentity(entry.resource)) ?? entry;
     return sameValue(entry.resource, winner.resource) ? [] : replacedProblem(entry, winner);
   });
   const problems = [...(walk?.problems ?? []), ...parsed.flatMap((file) => file.problems), ...replaced];

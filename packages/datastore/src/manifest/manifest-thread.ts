@@ -4,7 +4,7 @@ import type { ParsedManifest } from "./parse.ts";
 import { failedManifest } from "./read-file.ts";
 
 /** The input of the manifest worker thread. */
-export interface ReadRequest {
+export interface ManifestRequest {
   readonly absolute: string;
   /** The file name to use in source positions. */
   readonly file: string;
@@ -36,7 +36,7 @@ export class ManifestThread {
   }
 
   /** Reads and parses a manifest file in the worker thread. The previous read must have finished. Never rejects. */
-  read(request: ReadRequest): Promise<ParsedManifest> {
+  read(request: ManifestRequest): Promise<ParsedManifest> {
     this.#worker ??= this.#startWorker();
     this.#worker.ref();
     this.#worker.postMessage(request);

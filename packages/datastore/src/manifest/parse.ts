@@ -64,7 +64,7 @@ export interface ManifestObject {
 export function parseManifest(
   text: string,
   file: string,
-  read: (object: ManifestObject) => ParsedManifest = readObject,
+  read: (object: ManifestObject) => ParsedManifest = readManifestObject,
   listItems: ListItems = itemsOf,
   duplicates: "reject" | "warn" | "accept" = "reject",
 ): ParsedManifest {
@@ -118,7 +118,7 @@ function* objectsOf(object: ManifestObject, listItems: ListItems, isItem = false
  * @param namespace Used instead of `default` if the object has no namespace.
  * @param decode Converts a custom resource to its v3 form.
  */
-export function readObject(
+export function readManifestObject(
   { value: written, position, lineOf }: ManifestObject,
   namespace?: string,
   decode: typeof readCrd = readCrd,

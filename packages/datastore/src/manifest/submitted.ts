@@ -20,7 +20,7 @@ import {
 } from "@bulrush/model";
 import { admittedFields, type FieldTree } from "@bulrush/model/crd";
 import { readStored } from "./crd-codec.ts";
-import { type ManifestObject, type ParsedManifest, readObject } from "./parse.ts";
+import { type ManifestObject, type ParsedManifest, readManifestObject } from "./parse.ts";
 
 interface FieldType {
   /** Completes the message "Expected ...". */
@@ -69,7 +69,7 @@ export function readSubmitted(object: ManifestObject, namespace: string | undefi
   const issues = fieldIssues(written);
   const isKubernetes = written["apiVersion"] === "networking.k8s.io/v1";
   const value = isKubernetes ? decode(written, [], issues) : written;
-  const { resources, problems } = readObject({ ...object, value }, namespace, readStored);
+  const { resources, problems } = readManifestObject({ ...object, value }, namespace, readStored);
   const resource = resources[0]?.resource;
   if (resource === undefined || issues.length === 0) return { resources, problems };
   const reported = new Set([...problems, ...validateResource(resource)].map(({ path = [] }) => formatPath(path)));

@@ -7,13 +7,13 @@ import {
   BURST_COST,
   COST_PER_SECOND,
   FairQueue,
-  MAX_HELD_BYTES,
-  MAX_HOLD_MS,
-  RELEASE_INTERVAL_MS,
+  MAX_THROTTLED_BYTES,
+  MAX_THROTTLE_MS,
+  DELIVERY_INTERVAL_MS,
 } from "./fair-queue.ts";
 
-/** The cost that a namespace regains between two releases. */
-const TICK_COST = (COST_PER_SECOND * RELEASE_INTERVAL_MS) / 1000;
+/** The cost that a namespace regains between two delivers. */
+const TICK_COST = (COST_PER_SECOND * DELIVERY_INTERVAL_MS) / 1000;
 
 interface Write {
   readonly namespace?: string;
@@ -40,12 +40,12 @@ function fixture() {
       bytes = 0,
     } = event;
     const own = ++revision;
-    const release = (): number => applied.push({ ...event, revision: own }) && cost;
+    const deliver = (): number => applied.push({ ...event, revision: own }) && cost;
     const key = { kind, namespace, name };
-    queue.submit(namespace, release, () => ({ key, revision: String(own), isDeletion, bytes, release }));
+    queue.submit(namespace, deliver, () => ({ key, revision: String(own), isDeletion, bytes, deliver }));
     return own;
   };
-  /** Uses up the burst of `guest`, which then has credit for one event of the default cost per release. */
+  /** Uses up the burst of `guest`, which then has credit for one event of the default cost per deliver. */
   const exhaust = (): void => {
     write({ name: "burst", cost: BURST_COST + 1 });
     applied.length = 0;
@@ -60,7 +60,7 @@ test("FairQueue lets a key that keeps changing neither starve nor be starved", a
   for (const name of ["a", "hot", "b"]) write({ name });
   for (let i = 0; i < 4; i++) {
     write({ name: "hot" });
-    await clock.advance(RELEASE_INTERVAL_MS);
+    await clock.advance(DELIVERY_INTERVAL_MS);
   }
   assert.deepEqual(take(), ["a", "hot", "b", "hot"]);
 });
@@ -93,24 +93,24 @@ test("FairQueue skips the deletion of a recreated key, and does not move the key
   assert.deepEqual(take(), ["a", "b"]);
 });
 
-test("FairQueue releases the namespace that holds the most when it runs out of memory", () => {
+test("FairQueue delivers the namespace that has the most when it runs out of memory", () => {
   const { write, exhaust, take } = fixture();
   write({ namespace: "shop", name: "burst", cost: BURST_COST + 1 });
   exhaust();
   write({ namespace: "shop", name: "small", bytes: 1000 });
-  for (const name of ["a", "a", "a", "b", "c"]) write({ name, bytes: MAX_HELD_BYTES / 4 });
+  for (const name of ["a", "a", "a", "b", "c"]) write({ name, bytes: MAX_THROTTLED_BYTES / 4 });
   assert.deepEqual(take(), []);
-  write({ name: "d", bytes: MAX_HELD_BYTES / 4 });
+  write({ name: "d", bytes: MAX_THROTTLED_BYTES / 4 });
   assert.deepEqual(take(), ["a"]);
 });
 
-test("FairQueue spreads a backlog evenly over the longest hold, and names the namespace in one log line", async () => {
+test("FairQueue spreads a backlog evenly over the deadline, and names the namespace in one log line", async () => {
   const { clock, logger, write, exhaust, take } = fixture();
   exhaust();
-  const batches = MAX_HOLD_MS / RELEASE_INTERVAL_MS;
+  const batches = MAX_THROTTLE_MS / DELIVERY_INTERVAL_MS;
   for (let i = 0; i < 10 * batches; i++) write({ name: `p${i}`, cost: BURST_COST });
   for (let i = 0; i < batches; i++) {
-    await clock.advance(RELEASE_INTERVAL_MS);
+    await clock.advance(DELIVERY_INTERVAL_MS);
     const { length } = take();
     assert.ok(Math.abs(length - 10) <= 1, `${length} events in batch ${i}`);
   }
@@ -121,14 +121,14 @@ test("FairQueue spreads a backlog evenly over the longest hold, and names the na
   assert.deepEqual(take(), ["later"], "the debt is at most that of one event");
 });
 
-test("FairQueue applies each object of a sustained flood about once in the longest hold", async () => {
+test("FairQueue applies each object of a sustained flood about once in the deadline", async () => {
   const { clock, applied, write, exhaust } = fixture();
   exhaust();
   const [objects, holds] = [50, 10];
-  while (clock.nowMs() < holds * MAX_HOLD_MS) {
+  while (clock.nowMs() < holds * MAX_THROTTLE_MS) {
     for (let i = 0; i < objects; i++)
       write({ name: `p${i}`, cost: 4 * BURST_COST, isDeletion: clock.nowMs() % 750 === 0 });
-    await clock.advance(RELEASE_INTERVAL_MS);
+    await clock.advance(DELIVERY_INTERVAL_MS);
   }
   assert.ok(applied.length <= 1.5 * objects * holds, `${applied.length} events`);
 });
@@ -144,15 +144,15 @@ test("FairQueue bounds the time of a batch, and shares it among namespaces and k
   applied.length = 0;
   const count = (prefix: string): number => applied.filter(({ name }) => name.startsWith(prefix)).length;
   const monotonicMs = clock.monotonicMs.bind(clock);
-  t.mock.method(clock, "monotonicMs", () => monotonicMs() + MAX_HOLD_MS + EVENT_MS * count("slow"));
+  t.mock.method(clock, "monotonicMs", () => monotonicMs() + MAX_THROTTLE_MS + EVENT_MS * count("slow"));
   for (let batch = 1; batch <= 4; batch++) {
-    await clock.advance(RELEASE_INTERVAL_MS);
-    assert.ok(EVENT_MS * count("slow") <= batch * RELEASE_INTERVAL_MS, `${count("slow")} events`);
+    await clock.advance(DELIVERY_INTERVAL_MS);
+    assert.ok(EVENT_MS * count("slow") <= batch * DELIVERY_INTERVAL_MS, `${count("slow")} events`);
   }
   assert.equal(count("quick"), 100 * namespaces.length);
 });
 
-test("FairQueue holds no event beyond the longest hold, for random floods of several namespaces and kinds", async () => {
+test("FairQueue throttles no event beyond the deadline, for random floods of several namespaces and kinds", async () => {
   const flood = fc.record({
     namespace: fc.constantFrom("guest", "other"),
     kind: fc.constantFrom<DatastoreKind>("NetworkPolicy", "KubernetesEndpointSlice", "WorkloadEndpoint"),
@@ -167,7 +167,8 @@ test("FairQueue holds no event beyond the longest hold, for random floods of sev
       for (const { objects, pauseMs, ...event } of floods) {
         for (let i = 0; i < objects; i++) write({ ...event, name: `o${i}` });
         await clock.advance(pauseMs);
-        for (const { ageMs } of queue.backlogs()) assert.ok(ageMs <= MAX_HOLD_MS + RELEASE_INTERVAL_MS, `${ageMs} ms`);
+        for (const { ageMs } of queue.backlogs())
+          assert.ok(ageMs <= MAX_THROTTLE_MS + DELIVERY_INTERVAL_MS, `${ageMs} ms`);
       }
     }),
     { numRuns: 20 },
@@ -179,12 +180,12 @@ test("FairQueue keeps to the rate while that meets the deadlines", async () => {
   exhaust();
   for (let batch = 0; batch < 100; batch++) {
     for (let i = 0; i < 20; i++) write({ name: `p${i}` });
-    await clock.advance(RELEASE_INTERVAL_MS);
+    await clock.advance(DELIVERY_INTERVAL_MS);
     assert.equal(take().length, 1);
   }
 });
 
-test("FairQueue limits the rate, loses nothing and reports every held revision, for random writes", async () => {
+test("FairQueue limits the rate, loses nothing and reports every throttled revision, for random writes", async () => {
   const MAX_COST = 200_000;
   const step = fc.record({
     namespace: fc.constantFrom("guest", "other"),
@@ -213,7 +214,7 @@ test("FairQueue limits the rate, loses nothing and reports every held revision, 
         assert.deepEqual(reported.sort(), [...expected].sort());
         const spent = applied.reduce((sum, { namespace, cost = 0 }) => sum + (namespace === "guest" ? cost : 0), 0);
         const byRate = BURST_COST + MAX_COST + (COST_PER_SECOND * clock.nowMs()) / 1000;
-        const byDeadlines = (8 * MAX_COST * clock.nowMs()) / MAX_HOLD_MS;
+        const byDeadlines = (8 * MAX_COST * clock.nowMs()) / MAX_THROTTLE_MS;
         assert.ok(spent <= byRate + byDeadlines);
       }
       // A namespace has at most eight keys, and the debt of one more event.

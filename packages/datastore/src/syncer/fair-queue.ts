@@ -7,38 +7,38 @@ import type { DatastoreLogger } from "../api/logger.ts";
 export const BURST_COST = 500_000;
 /** The cost that a namespace may incur per second after its burst. */
 export const COST_PER_SECOND = 200_000;
-/** Held events are released in batches, because each batch costs every agent a kernel transaction. */
-export const RELEASE_INTERVAL_MS = 250;
+/** Throttled events are delivered in batches, because each batch costs every agent a kernel transaction. */
+export const DELIVERY_INTERVAL_MS = 250;
 /**
- * The deadline of a held event, which is met if there is CPU time to apply it. It is shorter than the 10 s that a
- * client waits for its admission. See {@link HeldEvent.isBulkData} for the exception.
+ * The deadline of a throttled event, which is met if there is CPU time to apply it. It is shorter than the 10 s that a
+ * client waits for its admission. See {@link ThrottledEvent.isBulkData} for the exception.
  */
-export const MAX_HOLD_MS = 7000;
+export const MAX_THROTTLE_MS = 7000;
 /** Maximum time for one batch of all namespaces, during which the events of the others are not read. */
 const MAX_BATCH_MS = 150;
 /** Maximum time for one turn within a batch. */
 const MAX_TURN_MS = 50;
-/** Maximum memory of all held events. Beyond it, the namespace that holds the most is released ahead of its rate. */
-export const MAX_HELD_BYTES: number = 32 * 1024 * 1024;
+/** Maximum memory of all throttled events. Beyond it, the namespace that has the most is delivered ahead of its rate. */
+export const MAX_THROTTLED_BYTES: number = 32 * 1024 * 1024;
 /**
  * Maximum stored size of the events that may wait without a deadline. Applying this much takes an estimated 4 s of CPU
- * time, which fits in {@link MAX_HOLD_MS} when a client starts to wait. {@link MAX_HELD_BYTES} does not bound that
- * work, because large objects are held compressed.
+ * time, which fits in {@link MAX_THROTTLE_MS} when a client starts to wait. {@link MAX_THROTTLED_BYTES} does not bound that
+ * work, because large objects are kept compressed.
  */
 export const MAX_DEFERRED_BYTES: number = 64 * 1024 * 1024;
-/** Estimated memory of a held event without its object. */
+/** Estimated memory of a throttled event without its object. */
 const ENTRY_BYTES = 512;
 /** The interval at which idle namespaces are forgotten, and the minimum interval between log lines. */
 const MINUTE_MS = 60_000;
 
 /** A watch event that waits for its namespace's turn. */
-export interface HeldEvent {
+export interface ThrottledEvent {
   readonly key: ItemKey;
   readonly revision: string;
   readonly isDeletion: boolean;
   /**
    * Whether the event is a Service, an EndpointSlice or a large NetworkSet. These are costly for agents, so their
-   * deadline applies only while a client waits, or beyond {@link MAX_DEFERRED_BYTES}. They are still released before a
+   * deadline applies only while a client waits, or beyond {@link MAX_DEFERRED_BYTES}. They are still delivered before a
    * later event of their kind.
    */
   readonly isBulkData?: boolean;
@@ -47,26 +47,26 @@ export interface HeldEvent {
   /** The size of the object in the datastore, if known. It counts toward {@link MAX_DEFERRED_BYTES}. */
   readonly storedBytes?: number;
   /** Applies the event and returns its cost. */
-  readonly release: () => number;
+  readonly deliver: () => number;
 }
 
-/** The held events of one kind in one namespace. */
+/** The throttled events of one kind in one namespace. */
 export interface Backlog {
   readonly kind: DatastoreKind;
   readonly namespace: string;
   readonly events: number;
-  /** The revision of the first change that has not been released. */
+  /** The revision of the first change that has not been delivered. */
   readonly revision: string;
-  /** The time for which that change has been held. */
+  /** The time for which that change has been throttled. */
   readonly ageMs: number;
 }
 
 interface Entry {
-  event: HeldEvent;
-  /** The revision and monotonic time of the key's first held event, which later events replace. */
+  event: ThrottledEvent;
+  /** The revision and monotonic time of the key's first throttled event, which later events replace. */
   readonly revision: string;
   readonly sinceMs: number;
-  /** Whether a deletion determined the entry's place in the release order. */
+  /** Whether a deletion determined the entry's place in the delivery order. */
   isPlacedByDeletion: boolean;
 }
 
@@ -74,29 +74,29 @@ interface Entry {
 interface Lane {
   /** The entries by item name, oldest first. */
   readonly byName: Map<string, Entry>;
-  readonly releaseOrder: Set<Entry>;
-  /** The monotonic time of the last release, or else of the lane's creation. */
-  releasedAtMs: number;
-  /** The number of events that the current batch has yet to release, whatever the credit. */
+  readonly deliveryOrder: Set<Entry>;
+  /** The monotonic time of the last delivery, or else of the lane's creation. */
+  deliveredAtMs: number;
+  /** The number of events that the current batch has yet to deliver, whatever the credit. */
   due: number;
 }
 
 interface Account {
   readonly throttle: Throttle;
-  /** The kinds that have held events, in the order of their next turns. */
+  /** The kinds that have throttled events, in the order of their next turns. */
   readonly lanes: Map<DatastoreKind, Lane>;
   bytes: number;
 }
 
 /**
- * Limits the rate of work that each namespace causes, by holding the watch events that exceed it. An event's cost is
+ * Limits the rate of work that each namespace causes, by throttling the watch events that exceed it. An event's cost is
  * known only once it is applied, so a namespace goes into debt and then waits until the debt is repaid.
  *
- * Others depend on held events too: a client that has seen a later revision cannot be admitted, and an administrator's
- * write looks like the tenant's. So the events that the rate would hold beyond {@link MAX_HOLD_MS} are spread evenly
+ * Others depend on throttled events too: a client that has seen a later revision cannot be admitted, and an administrator's
+ * write looks like the tenant's. So the events that the rate would delay beyond {@link MAX_THROTTLE_MS} are spread evenly
  * over that time. A flood then changes each object about once in that time, and the budget bounds the objects.
  *
- * Only the latest event of a key is held. It keeps the place of the event that it replaces, so that a key which keeps
+ * Only the latest event of a key is kept. It keeps the place of the event that it replaces, so that a key which keeps
  * changing neither starves nor is starved. A deletion never overtakes an earlier event of its kind, because the
  * policy that replaces a deleted one must come first. The kinds of a namespace take turns.
  *
@@ -112,7 +112,7 @@ export class FairQueue {
   readonly #sweepThrottle: Throttle;
   #bytes = 0;
   #storedBytes = 0;
-  /** Whether a client has waited for held events since the last batch. */
+  /** Whether a client has waited for throttled events since the last batch. */
   #isHurried = false;
   #cancelTimer: CancelTimer | undefined;
 
@@ -123,21 +123,21 @@ export class FairQueue {
     this.#sweepThrottle = new Throttle(clock.monotonicMs(), 1, MINUTE_MS);
   }
 
-  /** Calls `apply`, which returns its cost, if the namespace need not wait. Otherwise holds the result of `toHeld`. */
-  submit(namespace: string, apply: () => number, toHeld: () => HeldEvent): void {
+  /** Calls `apply`, which returns its cost, if the namespace need not wait. Otherwise queues the result of `toThrottled`. */
+  submit(namespace: string, apply: () => number, toThrottled: () => ThrottledEvent): void {
     const account = this.#accountOf(namespace);
     if (account.lanes.size === 0 && this.#hasCredit(account)) this.#charge(account, apply());
-    else this.#hold(namespace, account, toHeld());
+    else this.#throttle(namespace, account, toThrottled());
   }
 
-  /** Drops the held event of a key, if any. Call when a newer event of the key bypasses the queue. */
+  /** Drops the throttled event of a key, if any. Call when a newer event of the key bypasses the queue. */
   discard(namespace: string, { kind, name }: ItemKey): void {
     const account = this.#backlogged.get(namespace);
     const lane = account?.lanes.get(kind);
     const entry = lane?.byName.get(name);
     if (account === undefined || lane === undefined || entry === undefined) return;
     lane.byName.delete(name);
-    lane.releaseOrder.delete(entry);
+    lane.deliveryOrder.delete(entry);
     this.#count(account, entry.event, -1);
     if (lane.byName.size === 0) account.lanes.delete(kind);
     if (account.lanes.size === 0) this.#backlogged.delete(namespace);
@@ -146,19 +146,19 @@ export class FairQueue {
     this.#cancelTimer = undefined;
   }
 
-  /** Removes and yields the held events of a kind, in release order, regardless of the rate. */
-  *drain(kind: DatastoreKind): Generator<HeldEvent> {
+  /** Removes and yields the throttled events of a kind, in delivery order, regardless of the rate. */
+  *drain(kind: DatastoreKind): Generator<ThrottledEvent> {
     for (const [namespace, { lanes }] of this.#backlogged)
-      for (const { event } of lanes.get(kind)?.releaseOrder ?? []) {
+      for (const { event } of lanes.get(kind)?.deliveryOrder ?? []) {
         this.discard(namespace, event.key);
         yield event;
       }
   }
 
-  /** Yields the keys of a kind's held events. */
+  /** Yields the keys of a kind's throttled events. */
   *keys(kind: DatastoreKind): Generator<ItemKey> {
     for (const { lanes } of this.#backlogged.values())
-      for (const { event } of lanes.get(kind)?.releaseOrder ?? []) yield event.key;
+      for (const { event } of lanes.get(kind)?.deliveryOrder ?? []) yield event.key;
   }
 
   backlogs(): Backlog[] {
@@ -170,7 +170,7 @@ export class FairQueue {
     return backlogs;
   }
 
-  /** Applies the deadline to every event in the next batch, because a client waits for the held events. */
+  /** Applies the deadline to every event in the next batch, because a client waits for the throttled events. */
   hurry(): void {
     this.#isHurried = this.#backlogged.size > 0;
   }
@@ -195,20 +195,20 @@ export class FairQueue {
   }
 
   /** Adds the sizes of an event to the totals, or subtracts them. */
-  #count(account: Account, event: HeldEvent, sign: 1 | -1): void {
+  #count(account: Account, event: ThrottledEvent, sign: 1 | -1): void {
     const bytes = event.bytes + ENTRY_BYTES;
     account.bytes += sign * bytes;
     this.#bytes += sign * bytes;
     this.#storedBytes += sign * (event.storedBytes ?? 0);
   }
 
-  #hold(namespace: string, account: Account, event: HeldEvent): void {
+  #throttle(namespace: string, account: Account, event: ThrottledEvent): void {
     const { key, revision, isDeletion } = event;
     const nowMs = this.#clock.monotonicMs();
     const lane: Lane = account.lanes.get(key.kind) ?? {
       byName: new Map(),
-      releaseOrder: new Set(),
-      releasedAtMs: nowMs,
+      deliveryOrder: new Set(),
+      deliveredAtMs: nowMs,
       due: 0,
     };
     const replaced = lane.byName.get(key.name);
@@ -216,19 +216,19 @@ export class FairQueue {
     if (replaced !== undefined) this.#count(account, replaced.event, -1);
     this.#count(account, event, 1);
     entry.event = event;
-    // An entry moves back only once, so that alternately deleting and creating a key cannot hold it forever.
-    if (isDeletion && !entry.isPlacedByDeletion) lane.releaseOrder.delete(entry);
+    // An entry moves back only once, so that alternately deleting and creating a key cannot delay it forever.
+    if (isDeletion && !entry.isPlacedByDeletion) lane.deliveryOrder.delete(entry);
     entry.isPlacedByDeletion ||= isDeletion;
     lane.byName.set(key.name, entry);
-    lane.releaseOrder.add(entry);
+    lane.deliveryOrder.add(entry);
     account.lanes.set(key.kind, lane);
     this.#backlogged.set(namespace, account);
-    this.#cancelTimer ??= this.#clock.after(RELEASE_INTERVAL_MS, () => this.#releaseDue());
-    while (this.#bytes > MAX_HELD_BYTES) this.#releaseNext(...this.#largest());
+    this.#cancelTimer ??= this.#clock.after(DELIVERY_INTERVAL_MS, () => this.#deliverDue());
+    while (this.#bytes > MAX_THROTTLED_BYTES) this.#deliverNext(...this.#largest());
   }
 
-  #releaseDue(): void {
-    this.#cancelTimer = this.#clock.after(RELEASE_INTERVAL_MS, () => this.#releaseDue());
+  #deliverDue(): void {
+    this.#cancelTimer = this.#clock.after(DELIVERY_INTERVAL_MS, () => this.#deliverDue());
     if (this.#logThrottle.take(this.#clock.monotonicMs()) === 0) {
       const [namespace, { lanes }] = this.#largest();
       const heldUpdates = lanes.values().reduce((sum, { byName }) => sum + byName.size, 0);
@@ -252,40 +252,40 @@ export class FairQueue {
     }
   }
 
-  /** Releases the events that a namespace's deadlines require and those that its credit allows, until `untilMs`. */
+  /** Delivers the events that a namespace's deadlines require and those that its credit allows, until `untilMs`. */
   #takeTurn(namespace: string, account: Account, untilMs: number): void {
     const hasTime = (): boolean => this.#clock.monotonicMs() < untilMs;
-    // Iterate over a copy, because a release moves its lane to the end of the map.
+    // Iterate over a copy, because a delivery moves its lane to the end of the map.
     const lanes = [...account.lanes];
     for (const [kind, lane] of lanes) {
       while (lane.due > 0) {
         lane.due--;
         // A namespace in debt is not charged more, or its debt would delay it long after its flood.
         const isCharged = this.#hasCredit(account);
-        const cost = this.#releaseFirst(namespace, account, kind);
+        const cost = this.#deliverFirst(namespace, account, kind);
         if (isCharged) this.#charge(account, cost);
         if (!hasTime()) return;
       }
     }
     while (account.lanes.size > 0 && this.#hasCredit(account) && hasTime())
-      this.#charge(account, this.#releaseNext(namespace, account));
+      this.#charge(account, this.#deliverNext(namespace, account));
   }
 
-  /** Releases the first event of the kind whose turn it is, and returns its cost. */
-  #releaseNext(namespace: string, account: Account): number {
+  /** Delivers the first event of the kind whose turn it is, and returns its cost. */
+  #deliverNext(namespace: string, account: Account): number {
     const kind = must(account.lanes.keys().next().value, "a kind");
-    return this.#releaseFirst(namespace, account, kind);
+    return this.#deliverFirst(namespace, account, kind);
   }
 
-  /** Releases the first event of a kind, gives the kind the last turn, and returns the event's cost. */
-  #releaseFirst(namespace: string, { lanes }: Account, kind: DatastoreKind): number {
+  /** Delivers the first event of a kind, gives the kind the last turn, and returns the event's cost. */
+  #deliverFirst(namespace: string, { lanes }: Account, kind: DatastoreKind): number {
     const lane = must(lanes.get(kind), "a lane");
-    lane.releasedAtMs = this.#clock.monotonicMs();
-    const { event } = must(lane.releaseOrder.values().next().value, "a held event");
+    lane.deliveredAtMs = this.#clock.monotonicMs();
+    const { event } = must(lane.deliveryOrder.values().next().value, "a throttled event");
     lanes.delete(kind);
     lanes.set(kind, lane);
     this.discard(namespace, event.key);
-    return event.release();
+    return event.deliver();
   }
 
   #largest(): [namespace: string, account: Account] {
@@ -294,17 +294,17 @@ export class FairQueue {
 }
 
 /**
- * Returns how many events a lane must release now, at the lowest even pace that meets the deadline of each. For
- * example, if the 20th event is due 5 s after the lane's last release and 1 s of that has passed, 4 events are due.
+ * Returns how many events a lane must deliver now, at the lowest even pace that meets the deadline of each. For
+ * example, if the 20th event is due 5 s after the lane's last delivery and 1 s of that has passed, 4 events are due.
  */
-function countDue({ releaseOrder, releasedAtMs }: Lane, nowMs: number, isHurried: boolean): number {
+function countDue({ deliveryOrder, deliveredAtMs }: Lane, nowMs: number, isHurried: boolean): number {
   let due = 0;
   let place = 0;
-  for (const { event, sinceMs } of releaseOrder) {
+  for (const { event, sinceMs } of deliveryOrder) {
     place++;
     if (event.isBulkData && !isHurried) continue;
-    const deadlineMs = sinceMs + MAX_HOLD_MS;
-    const elapsedShare = nowMs >= deadlineMs ? 1 : (nowMs - releasedAtMs) / (deadlineMs - releasedAtMs);
+    const deadlineMs = sinceMs + MAX_THROTTLE_MS;
+    const elapsedShare = nowMs >= deadlineMs ? 1 : (nowMs - deliveredAtMs) / (deadlineMs - deliveredAtMs);
     due = Math.max(due, Math.floor(place * elapsedShare));
   }
   return due;

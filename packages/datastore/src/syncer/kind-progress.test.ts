@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { KindProgress } from "./kind-progress.ts";
 
 /** Profiles, of which a Namespace was written at 3 and a ServiceAccount at 7. */
-function listedProfiles(revision: string, held: readonly string[] = []): KindProgress {
-  const progress = new KindProgress({ kind: "Profile", count: () => 2, held: () => held });
+function listedProfiles(revision: string, throttled: readonly string[] = []): KindProgress {
+  const progress = new KindProgress({ kind: "Profile", count: () => 2, throttled: () => throttled });
   progress.onListRequested();
   progress.onListStarted();
   progress.onListed("3", 0);
@@ -58,7 +58,7 @@ test("a list in progress has no digest, and its position covers the items so far
   );
 });
 
-test("the position stays below a held event until a later one is applied", () => {
+test("the position stays below a throttled event until a later one is applied", () => {
   const progress = listedProfiles("10/11", ["11/15"]);
   progress.onEvent("written", "11/15");
   assert.deepEqual(progress.position, { kind: "Profile", revision: [10n, 14n] });
@@ -73,7 +73,7 @@ test("adjacent revisions of 19 digits stay distinct", () => {
   assert.equal(progress.hasReached([1_750_000_000_000_000_002n]), false);
 });
 
-test("a held event whose revision is not decimal delays no client", () => {
+test("a throttled event whose revision is not decimal delays no client", () => {
   const progress = listedProfiles("ab/cd", ["ef/cd"]);
   assert.deepEqual([progress.position.revision, progress.hasReached([0n, 0n])], [[0n, 0n], true]);
 });

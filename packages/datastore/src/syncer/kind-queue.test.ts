@@ -6,7 +6,7 @@ import { type DatastoreKind, plainValue, type Resource, type Update, type Worklo
 import fc from "fast-check";
 import { type Item, LazyItemEvent } from "../api/driver.ts";
 import { errorEvent, harness } from "../testing/syncer-harness.ts";
-import { MAX_DEFERRED_BYTES, MAX_HELD_BYTES, MAX_HOLD_MS } from "./fair-queue.ts";
+import { MAX_DEFERRED_BYTES, MAX_THROTTLED_BYTES, MAX_THROTTLE_MS } from "./fair-queue.ts";
 
 /** The stored size of a policy that costs a whole burst. Its memory is never touched. */
 const HUGE = Buffer.allocUnsafe(2_000_000);
@@ -108,19 +108,19 @@ test("a syncer validates only the latest version of an object that it holds, and
   await s.advance(0);
   assert.equal(s.validations(), before);
   assert.deepEqual(
-    [...s.syncer.heldPaths()].map((path) => path.split("/").at(-1)),
+    [...s.syncer.throttledPaths()].map((path) => path.split("/").at(-1)),
     ["a"],
   );
   await s.advance(10_000);
   assert.equal(s.validations(), before + 1);
   assert.deepEqual(s.streamed(), s.expected());
-  assert.equal(s.syncer.heldPaths().size, 0);
+  assert.equal(s.syncer.throttledPaths().size, 0);
 });
 
-test("a syncer keeps holding objects that fit in the queue only compressed, and reads their original bytes", async () => {
+test("a syncer keeps throttling objects that fit in the queue only compressed, and reads their original bytes", async () => {
   const s = await start();
   await s.exhaust();
-  const stored = Buffer.alloc(MAX_HELD_BYTES / 4, '"192.0.2.0/24",');
+  const stored = Buffer.alloc(MAX_THROTTLED_BYTES / 4, '"192.0.2.0/24",');
   const reads: boolean[] = [];
   for (let i = 0; i < 5; i++) {
     const item = { ...must(toItem(policy("guest", `p${i}`, 0)), "an item"), revision: String(100 + i) };
@@ -129,7 +129,7 @@ test("a syncer keeps holding objects that fit in the queue only compressed, and 
   }
   await s.advance(0);
   assert.equal(reads.length, 0);
-  await s.advance(MAX_HOLD_MS);
+  await s.advance(MAX_THROTTLE_MS);
   assert.deepEqual(reads, [true, true, true, true, true]);
   await s.advance(3000);
   s.put(account("next", 0));
@@ -151,7 +151,7 @@ test("a syncer holds a ServiceAccount and a pod's labels, but not a Namespace or
   await s.advance(0);
   assert.ok(s.take().some((line) => line.includes("kns.guest")));
   await s.advance(10_000);
-  assert.deepEqual(s.streamed(), s.expected(), "the held labels must not bring back the deleted pod");
+  assert.deepEqual(s.streamed(), s.expected(), "the throttled labels must not bring back the deleted pod");
   assert.deepEqual(s.syncer.addressConflicts(), []);
 });
 
@@ -203,13 +203,13 @@ test("a namespace cannot store up more bulk data than a waiting client's deadlin
   for (let i = 0; i < 150; i++) s.put(networkSet(`feed-${i}`, 1), storedBytes);
   await s.advance(0);
   assert.equal(s.syncer.backlogs()[0]?.events, 150);
-  await s.advance(MAX_HOLD_MS);
-  const held = s.syncer.backlogs()[0]?.events ?? 0;
-  assert.ok(held <= 50, `${held} sets are still held`);
-  assert.ok(held > 0, "the rest must keep to the namespace's rate");
+  await s.advance(MAX_THROTTLE_MS);
+  const throttled = s.syncer.backlogs()[0]?.events ?? 0;
+  assert.ok(throttled <= 50, `${throttled} sets are still throttled`);
+  assert.ok(throttled > 0, "the rest must keep to the namespace's rate");
 });
 
-test("a syncer releases the events that it holds before it reports a resync, and drops them when it stops", async () => {
+test("a syncer delivers the events that it holds before it reports a resync, and drops them when it stops", async () => {
   const s = await start();
   await s.exhaust();
   for (let i = 0; i < 20; i++) s.put(policy("guest", `p${i}`, 0));
@@ -288,8 +288,9 @@ test("a syncer converges, and never delays addresses or other namespaces, under 
         const [streamed, expected] = [s.streamed(), s.expected()];
         assert.deepEqual(shopOf(streamed), shopOf(expected));
         assert.deepEqual(addressesOf(streamed), addressesOf(expected));
-        const held = s.syncer.heldPaths();
-        for (const [path, value] of streamed) if (!held.has(path)) assert.deepEqual(value, expected.get(path), path);
+        const throttled = s.syncer.throttledPaths();
+        for (const [path, value] of streamed)
+          if (!throttled.has(path)) assert.deepEqual(value, expected.get(path), path);
       }
       await s.advance(10_000);
       assert.deepEqual(s.streamed(), s.expected());
@@ -313,7 +314,7 @@ test("a change to a NetworkSet's domain names is charged for the rules that may 
     await s.advance(60_000);
     for (let i = 0; i < 10; i++) s.put(calico("NetworkSet", specOf(i)));
     await s.advance(0);
-    return s.syncer.heldPaths().size;
+    return s.syncer.throttledPaths().size;
   };
   assert.equal(await heldAfter((i) => ({ nets: [`192.0.2.${i}`] })), 0);
   assert.equal(await heldAfter((i) => ({ allowedEgressDomains: [`${i}.example.com`] })), 1);
@@ -365,7 +366,7 @@ test("a change is not charged for the change before it", async () => {
   assert.deepEqual(s.syncer.backlogs(), []);
 });
 
-test("a policy that exceeded the budget does not take effect while its deletion or next version is held", async () => {
+test("a policy that exceeded the budget does not take effect while its deletion or next version is throttled", async () => {
   for (const action of ["delete", "recreate", "shrink"]) {
     const s = await start();
     const [small, large] = [manyRules("small", 2), manyRules("large", 9999)];

@@ -8,9 +8,9 @@ import {
 } from "@bulrush/model";
 import type { EncodedItem, Item, ItemEvent } from "../api/driver.ts";
 import { eventCost } from "./event-cost.ts";
-import type { FairQueue, HeldEvent } from "./fair-queue.ts";
+import type { FairQueue, ThrottledEvent } from "./fair-queue.ts";
 
-/** A larger object is held compressed, because events that do not fit in the queue escape its rate limit. */
+/** A larger object is kept compressed, because events that do not fit in the queue escape its rate limit. */
 const MAX_PLAIN_BYTES = 64 * 1024;
 /** The most compression that the queue counts, so that objects which compress very well still fill it. */
 const MAX_COMPRESSION_RATIO = 8;
@@ -23,9 +23,9 @@ interface Target {
   set(item: Item, revision: string): number;
   /** Deletes an item, and returns a cost as `set` does. */
   delete(key: ItemKey, revision: string): number;
-  /** Announces that an event of the item is being held. */
+  /** Announces that an event of the item is being throttled. */
   supersede(key: ItemKey): void;
-  /** Passes on the updates of an event that was held. */
+  /** Passes on the updates of an event that was throttled. */
   flush(): void;
 }
 
@@ -60,9 +60,9 @@ export class KindQueue {
       namespace,
       () => this.#apply(event.item, revision, encoded?.bytes.length),
       () => {
-        const held =
-          encoded === undefined ? this.#heldItem(event.item, revision) : this.#heldEncoded(encoded, revision);
-        return { ...held, isBulkData: isBulkData(this.#kind, event) };
+        const throttled =
+          encoded === undefined ? this.#throttledItem(event.item, revision) : this.#throttledEncoded(encoded, revision);
+        return { ...throttled, isBulkData: isBulkData(this.#kind, event) };
       },
     );
   }
@@ -72,7 +72,7 @@ export class KindQueue {
     const apply = (): number => eventCost(this.#target.delete(key, revision));
     if (namespace !== "" && this.#kind !== "WorkloadEndpoint") {
       this.#queue.submit(namespace, apply, () => ({
-        ...this.#held(key, revision, 0, apply),
+        ...this.#throttled(key, revision, 0, apply),
         isDeletion: true,
         isBulkData: isBulkData(this.#kind),
       }));
@@ -83,13 +83,13 @@ export class KindQueue {
     apply();
   }
 
-  /** Removes and yields the held events. Call before a list, which may also change the addresses of any pod. */
-  drain(): Iterable<HeldEvent> {
+  /** Removes and yields the throttled events. Call before a list, which may also change the addresses of any pod. */
+  drain(): Iterable<ThrottledEvent> {
     this.#claims.clear();
     return this.#queue.drain(this.#kind);
   }
 
-  /** Drops the held events. */
+  /** Drops the throttled events. */
   clear(): void {
     for (const _ of this.drain());
   }
@@ -106,29 +106,29 @@ export class KindQueue {
     return true;
   }
 
-  /** Holds an item that its driver retains anyway. */
-  #heldItem(item: Item, revision: string): HeldEvent {
-    return this.#held(item, revision, 0, () => this.#apply(item, revision));
+  /** Keeps an item that its driver retains anyway. */
+  #throttledItem(item: Item, revision: string): ThrottledEvent {
+    return this.#throttled(item, revision, 0, () => this.#apply(item, revision));
   }
 
-  /** Holds only a copy of the stored bytes. The decoded object and the driver's buffer can be many times larger. */
-  #heldEncoded({ key, bytes, read }: EncodedItem, revision: string): HeldEvent {
+  /** Keeps only a copy of the stored bytes. The decoded object and the driver's buffer can be many times larger. */
+  #throttledEncoded({ key, bytes, read }: EncodedItem, revision: string): ThrottledEvent {
     const { length } = bytes;
     const isLarge = length > MAX_PLAIN_BYTES;
     const copy = Buffer.from(new Uint8Array(isLarge ? zstdCompressSync(bytes) : bytes).buffer);
     const countedBytes = Math.max(copy.length, Math.ceil(length / MAX_COMPRESSION_RATIO));
     const apply = (): number => this.#apply(read(isLarge ? zstdDecompressSync(copy) : copy), revision, length);
-    return { ...this.#held(key, revision, countedBytes, apply), storedBytes: length };
+    return { ...this.#throttled(key, revision, countedBytes, apply), storedBytes: length };
   }
 
-  #held(key: ItemKey, revision: string, bytes: number, apply: () => number): HeldEvent {
+  #throttled(key: ItemKey, revision: string, bytes: number, apply: () => number): ThrottledEvent {
     this.#target.supersede(key);
-    const release = (): number => {
+    const deliver = (): number => {
       const cost = apply();
       this.#target.flush();
       return cost;
     };
-    return { key, revision, isDeletion: false, bytes, release };
+    return { key, revision, isDeletion: false, bytes, deliver };
   }
 
   /** Passes an item to the target, and returns the cost. */
@@ -137,7 +137,7 @@ export class KindQueue {
   }
 }
 
-/** Computes {@link HeldEvent.isBulkData} without decoding the event. A deletion has no `event`. */
+/** Computes {@link ThrottledEvent.isBulkData} without decoding the event. A deletion has no `event`. */
 function isBulkData(kind: DatastoreKind, event?: ItemEvent): boolean {
   if (kind === "KubernetesService" || kind === "KubernetesEndpointSlice") return true;
   if (kind !== "NetworkSet" || event === undefined) return false;

@@ -2,7 +2,7 @@ import {
   convertControllersConfiguration,
   type ConverterOptions,
   converterOf,
-  passThrough,
+  passThroughConverter,
   type Converter,
 } from "@bulrush/convert";
 import type { DatastoreKind, SyncerType } from "@bulrush/model";
@@ -68,7 +68,7 @@ export function kindsOf(
   options: ConverterOptions,
 ): readonly SyncerKind[] {
   const converted = (kind: DatastoreKind): SyncerKind => ({ kind, convert: converterOf(kind, options) });
-  const rawNode: SyncerKind = { kind: "Node", convert: passThrough };
+  const rawNode: SyncerKind = { kind: "Node", convert: passThroughConverter };
   switch (type) {
     case "felix": {
       const kinds = [...FELIX, ...(driver === "etcdv3" ? [] : FELIX_KUBERNETES)];

@@ -99,7 +99,7 @@ function watchFrom(revision: string): WatchState {
  *
  * Invariants:
  * - Keys that a list did not include are deleted only after a complete list.
- * - Watch events may be held in the queue, which outlives the watch. None is held during a list, which is the only time
+ * - Watch events may be throttled in the queue, which outlives the watch. None is throttled during a list, which is the only time
  *   that the status changes.
  */
 export class WatcherCache {
@@ -139,7 +139,7 @@ export class WatcherCache {
     this.progress = new KindProgress({
       kind,
       count: () => this.#outputs.values().next().value?.items ?? 0,
-      held: () => options.queue.backlogs().flatMap((backlog) => (backlog.kind === kind ? backlog.revision : [])),
+      throttled: () => options.queue.backlogs().flatMap((backlog) => (backlog.kind === kind ? backlog.revision : [])),
     });
     const peers = (): RestoreDetector[] => options.peers.map(({ restores }) => restores);
     this.restores = new RestoreDetector({ ...options, loop: this.#watchLoop(), peers, signal: this.#abort.signal });
@@ -246,8 +246,8 @@ export class WatcherCache {
 
   async #list(state: ListState): Promise<State> {
     // The list would deliver the same changes, but it may fail.
-    for (const { release } of this.#queue.drain()) {
-      release();
+    for (const { deliver } of this.#queue.drain()) {
+      deliver();
       await this.#flush();
     }
     if (state.type === "list" || state.type === "retry")

@@ -182,7 +182,7 @@ export function hasApplied({ appliedSequence }: Pick<ClientView, "appliedSequenc
 }
 
 /** Returns the namespace in a policy's `objectName`, or "" if the policy is cluster-scoped. */
-export function namespaceOf(policy: string): string {
+export function namespaceOfPolicy(policy: string): string {
   return /^\S+ (.*)\//.exec(policy)?.[1] ?? "";
 }
 
@@ -193,7 +193,7 @@ export const ANY_NAMESPACE = "*";
 export function unlistedNamespaces(report: Pick<NodeReport, "rejected" | "omitted"> | undefined): string[] {
   if (!report?.omitted) return [];
   // A report names one policy of every affected namespace before a second one of any.
-  const listed = new Set(report.rejected.map(({ policy }) => namespaceOf(policy)));
+  const listed = new Set(report.rejected.map(({ policy }) => namespaceOfPolicy(policy)));
   return listed.size >= NODE_REPORT_LIMITS.rejected ? [ANY_NAMESPACE] : [...listed];
 }
 
@@ -563,7 +563,7 @@ function withinScope(problem: FleetProblem, { manifests, isInstallation }: Healt
  * the agent's log, and correct them.
  */
 function unlistedPolicies(agents: readonly ClientView[], policies: ReadonlySet<string>): FleetProblem[] {
-  const own = new Set([...policies].map(namespaceOf));
+  const own = new Set([...policies].map(namespaceOfPolicy));
   return agents.flatMap(({ hostname, nodeReport }) => {
     if (own.size === 0 || !nodeReport?.omitted) return [];
     const mayBeOwn = unlistedNamespaces(nodeReport).some((name) => name === ANY_NAMESPACE || own.has(name));

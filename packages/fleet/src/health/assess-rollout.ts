@@ -1,7 +1,7 @@
 /** The status of single policies, by the rules that `assessFleet` applies to the manifests of `wait`. */
 import { formatList, getOrInsert, pluralize, truncate } from "@bulrush/base";
 import { describeRollback, formatTimestamp } from "@bulrush/model";
-import { ANY_NAMESPACE, hasApplied, namespaceOf, unlistedNamespaces } from "./assess-fleet.ts";
+import { ANY_NAMESPACE, hasApplied, namespaceOfPolicy, unlistedNamespaces } from "./assess-fleet.ts";
 import type { PolicyVersion, Rollout } from "@bulrush/proto/admin";
 
 type Agent = Rollout["agents"][number];
@@ -83,10 +83,10 @@ export class RolloutAssessment {
     const failed = this.failures.get(name)?.filter(({ agent, replica }) => hasApplied(agent, sequences[replica] ?? 0));
     if (failed?.[0] !== undefined) {
       const nodes = nodeList(failed.map(({ agent }) => agent.hostname));
-      const cause = withoutOtherNamespaces(failed[0].reason, namespaceOf(name));
+      const cause = withoutOtherNamespaces(failed[0].reason, namespaceOfPolicy(name));
       return { reason: "FailedClosed", message: `Failed closed on ${nodes}: ${bounded(cause)}` };
     }
-    if (this.unknownNamespaces.has(ANY_NAMESPACE) || this.unknownNamespaces.has(namespaceOf(name)))
+    if (this.unknownNamespaces.has(ANY_NAMESPACE) || this.unknownNamespaces.has(namespaceOfPolicy(name)))
       return {
         reason: "Unknown",
         message: "Unknown: too many policies have failed closed on a node to check them all",

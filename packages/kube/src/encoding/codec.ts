@@ -4,7 +4,7 @@ import { splitJsonList } from "./json-list.ts";
  * Decodes API server responses of one media type, such as protobuf, into objects that have the same shape as in a JSON
  * response, except that a protobuf Pod becomes an `EncodedPod`. Throws on invalid input.
  */
-export interface Codec {
+export interface ResponseCodec {
   /** Decodes the complete body of an API server response. The items of a list still need `decodeItem`. */
   decode(bytes: Buffer): unknown;
   /** Decodes one item of a list. Decoding them as they are needed keeps them out of the old generation. */
@@ -24,7 +24,7 @@ export interface Codec {
 
 const parseJson = (bytes: Buffer): unknown => JSON.parse(bytes.toString());
 
-export const jsonCodec: Codec = {
+export const jsonCodec: ResponseCodec = {
   decode: parseJson,
   decodeItem: (item) => item,
   splitList: splitJsonList,

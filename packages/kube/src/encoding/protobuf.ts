@@ -1,5 +1,5 @@
 import protobuf from "protobufjs";
-import type { Codec } from "./codec.ts";
+import type { ResponseCodec } from "./codec.ts";
 import { EncodedPod, type Layout, OWN_FIELDS } from "./encoded-pod.ts";
 import { FieldReader } from "./field-reader.ts";
 
@@ -120,7 +120,7 @@ async function* splitList(chunks: AsyncIterable<Buffer>, maxBytes: number): Asyn
 }
 
 /** Decodes Pods, PodLists and Statuses (https://kubernetes.io/docs/reference/using-api/api-concepts/#protobuf-encoding). */
-export const protobufCodec: Codec = {
+export const protobufCodec: ResponseCodec = {
   decode,
   decodeItem: splitPod,
   splitList,

@@ -1,10 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import protobuf from "protobufjs";
-import { type Codec, jsonCodec } from "./codec.ts";
+import { type ResponseCodec, jsonCodec } from "./codec.ts";
 import { protobufCodec } from "./protobuf.ts";
 
-async function split(codec: Codec, bytes: Buffer, chunkBytes: number, maxBytes = 1000): Promise<[string[], unknown]> {
+async function split(
+  codec: ResponseCodec,
+  bytes: Buffer,
+  chunkBytes: number,
+  maxBytes = 1000,
+): Promise<[string[], unknown]> {
   async function* chunks(): AsyncGenerator<Buffer> {
     for (let i = 0; i < bytes.length; i += chunkBytes) yield bytes.subarray(i, i + chunkBytes);
   }
@@ -32,7 +37,7 @@ function podList(items: readonly unknown[]): Buffer {
 
 const metadata = { resourceVersion: "7" };
 const ITEMS = [{ items: [[1], {}], a: '"],[{\\' }, null, { "\\": "é😀" }, { long: "x".repeat(200) }];
-const FORMATS: readonly [name: string, codec: Codec, encode: (items: readonly unknown[]) => Buffer][] = [
+const FORMATS: readonly [name: string, codec: ResponseCodec, encode: (items: readonly unknown[]) => Buffer][] = [
   ["a JSON list", jsonCodec, (items) => Buffer.from(JSON.stringify({ metadata, items }))],
   [
     "an indented list of custom resources",

@@ -3,22 +3,22 @@ import type { MessagePort } from "node:worker_threads";
 import { abortable, pushAll } from "@bulrush/base";
 import type { Update } from "@bulrush/model";
 import type { FlowRecord, RecordedFlow } from "@bulrush/proto/flows";
-import type { Decision } from "@bulrush/control-plane";
+import type { AdmissionDecision } from "@bulrush/control-plane";
 import { parseReview } from "@bulrush/control-plane/admission";
 import workerpool from "workerpool";
-import { advise, type Cluster } from "./advise.ts";
-import type { AdviceInput, Question, Reply } from "./serve-advice.ts";
+import { advise, type AdviceCluster } from "./advise.ts";
+import type { AdviceInput, AdviceQuestion, AdviceReply } from "./serve-advice.ts";
 
 /** The main thread decodes a question in one step. */
 const REFS_PER_QUESTION = 1000;
 
 /** Reads the cluster through the main thread, one question at a time. Reads fail once the review has been answered. */
-function clusterAt(port: MessagePort): Cluster {
+function clusterAt(port: MessagePort): AdviceCluster {
   const closed = new AbortController();
-  let onReply: (reply: Reply) => void;
-  port.on("message", (reply: Reply) => onReply(reply));
+  let onReply: (reply: AdviceReply) => void;
+  port.on("message", (reply: AdviceReply) => onReply(reply));
   port.once("close", () => closed.abort());
-  function ask(question: Question): Promise<unknown[]> {
+  function ask(question: AdviceQuestion): Promise<unknown[]> {
     const { promise, resolve, reject } = Promise.withResolvers<unknown[]>();
     const items: unknown[] = [];
     onReply = (reply) => {
@@ -49,13 +49,16 @@ function clusterAt(port: MessagePort): Cluster {
 }
 
 workerpool.worker({
-  async run(body: Uint8Array, { nowMs, port, hasCluster, unusedGroup }: AdviceInput): Promise<Decision | undefined> {
+  async run(
+    body: Uint8Array,
+    { nowMs, port, hasCluster, unusedGroup }: AdviceInput,
+  ): Promise<AdmissionDecision | undefined> {
     const request = parseReview(body);
     if (request === undefined) return undefined;
     const written = request.object ?? request.oldObject;
     if (unusedGroup !== undefined && written?.apiVersion === unusedGroup)
       return { uid: request.uid, allowed: true, warnings: [] };
-    const onProgress = (warnings: readonly string[]): void => port.postMessage({ warnings } satisfies Question);
+    const onProgress = (warnings: readonly string[]): void => port.postMessage({ warnings } satisfies AdviceQuestion);
     const warnings = await advise(request, { nowMs, cluster: hasCluster ? clusterAt(port) : undefined, onProgress });
     return { uid: request.uid, allowed: true, warnings };
   },

@@ -17,7 +17,7 @@ import { selectorsOf, selectorTest, writeOf } from "./replay-state.ts";
 import { replayWarnings } from "./replay-warnings.ts";
 import type { ReadStored } from "./stored-index.ts";
 
-export interface Cluster {
+export interface AdviceCluster {
   readonly read: ReadStored;
   /**
    * Returns the allowed flows of a namespace, or of all for undefined, as the user may see them. Resolves with
@@ -35,7 +35,7 @@ export interface Cluster {
 export interface AdviceContext {
   readonly nowMs: number;
   /** Without it, the object is linted alone. */
-  readonly cluster: Cluster | undefined;
+  readonly cluster: AdviceCluster | undefined;
   /** Receives the warnings to give if the thread is terminated before it has finished. */
   readonly onProgress: (warnings: readonly string[]) => void;
 }

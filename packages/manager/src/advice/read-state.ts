@@ -28,7 +28,7 @@ interface StateRequest {
 }
 
 /** Returns the policies that are in effect at `nowMs`, and everything that they and the flows refer to. */
-export async function readState(request: StateRequest, read: ReadStored, nowMs: number): Promise<Update[]> {
+export async function readAdviceState(request: StateRequest, read: ReadStored, nowMs: number): Promise<Update[]> {
   const { flows, scopes, nodes, written } = request;
   const storedPolicies = await read(scopes.values().map((scope): Ref => ["policy", scope]));
   const policies = stateInEffect(storedPolicies, nowMs);
@@ -46,7 +46,7 @@ export async function readState(request: StateRequest, read: ReadStored, nowMs: 
 export function readStateFor(flows: readonly RecordedFlow[], read: ReadStored, nowMs: number): Promise<Update[]> {
   const scopes = new Set(["", ...flows.map((flow) => localEnd(flow).namespace ?? "")]);
   const nodes = new Set(flows.flatMap(nodesOf));
-  return readState({ flows, scopes, nodes: [...nodes], written: [] }, read, nowMs);
+  return readAdviceState({ flows, scopes, nodes: [...nodes], written: [] }, read, nowMs);
 }
 
 /** Reads the Services, network sets and profiles that policies and host endpoints may refer to. */

@@ -13,7 +13,7 @@ import {
   type Update,
 } from "@bulrush/model";
 import { endsOf, type FlowPeer, labelVariants, type RecordedFlow } from "@bulrush/proto/flows";
-import { nodesOf, peerNodesOf, profilesOf, readState } from "./read-state.ts";
+import { nodesOf, peerNodesOf, profilesOf, readAdviceState } from "./read-state.ts";
 import type { ReadStored, Ref } from "./stored-index.ts";
 
 /** A cluster-scoped write is replayed for this many namespaces, so that a large cluster gets a partial answer in time. */
@@ -105,7 +105,7 @@ export async function replayWrite(
   if (flows.length === 0) return { broken: [], unknown: [], isPartial };
 
   const nodes = [...new Set(flows.flatMap((flow) => [...protectedNodesOf(flow), ...peerNodesOf(flow)]))];
-  const stored = await readState({ flows, scopes, nodes, written }, read, nowMs);
+  const stored = await readAdviceState({ flows, scopes, nodes, written }, read, nowMs);
   const paths = new Set(written.map(({ path }) => path));
   const kept = stored.filter(({ path }) => !paths.has(path));
   // Staged policies are written one by one, but enforced together.

@@ -10,7 +10,7 @@ import { convertResources } from "@bulrush/convert";
 import type { KubeRequest, KubeTransport } from "@bulrush/kube";
 import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
 import { testFlow, testPeer, testRecord } from "@bulrush/proto/testing";
-import type { Decision, UserInfo } from "@bulrush/control-plane";
+import type { AdmissionDecision, UserInfo } from "@bulrush/control-plane";
 import { createMetrics, silentLogger } from "@bulrush/runtime";
 import { CertificateAuthority, ManualClock, tempDirectory } from "@bulrush/testkit";
 import { ClusterStore } from "../cluster-state.ts";
@@ -62,7 +62,7 @@ async function start(
     const body = JSON.stringify({ request: { uid: "1", namespace: "shop", userInfo: { username }, object } });
     const sent = request({ host: "127.0.0.1", port, path, method: "POST", ca, agent: false }).end(body.padEnd(length));
     const [response] = (await once(sent, "response")) as [IncomingMessage];
-    return { code: response.statusCode, ...((await json(response)) as { response?: Decision }).response };
+    return { code: response.statusCode, ...((await json(response)) as { response?: AdmissionDecision }).response };
   }
   return { tokenFile, clock, post };
 }

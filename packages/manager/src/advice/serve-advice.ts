@@ -13,17 +13,17 @@ import { messageOf, withTimeout } from "@bulrush/base";
 import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
 import {
   type AccessReviewer,
-  type Decision,
+  type AdmissionDecision,
   type Review,
   serveWebhook,
-  statusOf,
+  httpStatusOf,
   tenantOf,
   type UserInfo,
 } from "@bulrush/control-plane";
 import type { HttpServerHandle } from "@bulrush/runtime";
 import { queryAs } from "../api/tenant-view.ts";
 import type { Context } from "../context.ts";
-import type { FlowRecorder } from "../record/create-record.ts";
+import type { RecordWriter } from "../record/create-record.ts";
 import type { QueryOptions } from "../record/query-runner.ts";
 import { chunks } from "../record/storage/chunks.ts";
 import type { Ref, StoredIndex } from "./stored-index.ts";
@@ -41,9 +41,9 @@ export interface AdviceInput {
 type FlowRead = { readonly user: UserInfo; readonly namespace: string | undefined } & Pick<QueryOptions, "selectors">;
 type Read = { readonly refs: readonly Ref[]; readonly limit: number } | FlowRead;
 /** A worker asks for keys or flows, or states the warnings to give if it is terminated, which has no reply. */
-export type Question = Read | { readonly warnings: readonly string[] };
+export type AdviceQuestion = Read | { readonly warnings: readonly string[] };
 /** Any number of items, and then the end. */
-export type Reply = { readonly item: unknown } | { readonly error: string | undefined };
+export type AdviceReply = { readonly item: unknown } | { readonly error: string | undefined };
 
 const WORKER_HEAP_MIB = 256;
 /** How long the main thread copies items to a worker before it lets uploads and updates run. */
@@ -54,7 +54,7 @@ const UNFINISHED = "This change was not checked for broken connections in time; 
 export function serveAdvice(
   context: GroupContext & Pick<Context, "config" | "metrics">,
   reviewer: Pick<AccessReviewer, "canReadFlows">,
-  record: Pick<FlowRecorder, "query">,
+  record: Pick<RecordWriter, "query">,
   index: StoredIndex,
 ): HttpServerHandle | undefined {
   const { config, clock, logger, metrics } = context;
@@ -88,37 +88,37 @@ export function serveAdvice(
       const items = "user" in question ? await readFlows(question, review) : index.read(question.refs, question.limit);
       let untilMs = clock.monotonicMs() + SLICE_MS;
       for (const item of items) {
-        if (item !== undefined) port.postMessage({ item } satisfies Reply);
+        if (item !== undefined) port.postMessage({ item } satisfies AdviceReply);
         if (clock.monotonicMs() < untilMs) continue;
         await yieldToEventLoop(undefined, { signal: review.signal });
         untilMs = clock.monotonicMs() + SLICE_MS;
       }
-      port.postMessage({ error: undefined } satisfies Reply);
+      port.postMessage({ error: undefined } satisfies AdviceReply);
     } catch (error) {
       logger.debug("Failed to read the keys or flows for a review", { error });
-      port.postMessage({ error: messageOf(error) } satisfies Reply);
+      port.postMessage({ error: messageOf(error) } satisfies AdviceReply);
     }
   }
 
-  async function decide(review: Review): Promise<Decision> {
+  async function decide(review: Review): Promise<AdmissionDecision> {
     const { port1: port, port2 } = new MessageChannel();
     const hasCluster = review.isAuthenticated && index.isLoaded;
     let warnings: readonly string[] = hasCluster ? [UNFINISHED] : [];
-    port.on("message", (question: Question) => {
+    port.on("message", (question: AdviceQuestion) => {
       if ("warnings" in question) ({ warnings } = question);
       else void reply(port, question, review);
     });
     try {
       const input: AdviceInput = { nowMs: clock.nowMs(), port: port2, hasCluster, unusedGroup: getUnusedGroup() };
-      const decision = await review.run<Decision>(input, [port2]);
+      const decision = await review.run<AdmissionDecision>(input, [port2]);
       count("complete");
       return decision;
     } catch (error) {
-      if (statusOf(error) === 400) throw error;
+      if (httpStatusOf(error) === 400) throw error;
       count("incomplete");
       logger.debug("Cut the advice for a write short", { namespace: review.namespace, error });
       // Typha refuses a review that is too large, which makes a warning pointless.
-      return { allowed: true, warnings: statusOf(error) === 413 ? [] : warnings };
+      return { allowed: true, warnings: httpStatusOf(error) === 413 ? [] : warnings };
     } finally {
       port.close();
     }

@@ -7,7 +7,7 @@ import { ROUTES } from "@bulrush/proto/admin";
 import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
 import { type Auth, httpError, tenantOf, type UserInfo } from "@bulrush/control-plane";
 import { FairPool } from "@bulrush/runtime";
-import type { FlowRecorder } from "../record/create-record.ts";
+import type { RecordWriter } from "../record/create-record.ts";
 import type { AddRoute } from "./serve-api.ts";
 import { queryAs } from "./tenant-view.ts";
 
@@ -19,7 +19,7 @@ const FLOWS_PER_CHUNK = 100;
 /** Returns the route that queries the record. Its limits are shared by all ports that serve it. */
 export function flowRoutes(
   { reviewer }: Auth,
-  record: Pick<FlowRecorder, "query">,
+  record: Pick<RecordWriter, "query">,
   clock: Pick<Clock, "nowMs">,
 ): AddRoute {
   const queries = new FairPool<ServerResponse>(MAX_QUERIES);

@@ -9,7 +9,7 @@ const MAX_QUEUED_GAPS = 1000;
 /** Bounds the size of a request, and the time for which its encoding occupies the main thread. */
 const BATCH_BYTES = 512 * 1024;
 
-export type Entry = RecordedFlow | { readonly gap: FlowGap };
+export type ExportEntry = RecordedFlow | { readonly gap: FlowGap };
 
 /** Writes entries, each as JSON, to a target. Rejects if any of them may not have arrived. */
 export type Send = (lines: readonly string[]) => Promise<void>;
@@ -104,7 +104,7 @@ export class ExportQueue {
       const cause = truncate(messageOf(error), 200);
       if (!this.isFailing) logger.warn("Failed to export flows", { cause });
       this.isFailing = true;
-      for (const entry of lines.map((line) => JSON.parse(line) as Entry)) {
+      for (const entry of lines.map((line) => JSON.parse(line) as ExportEntry)) {
         if ("gap" in entry) this.#addGap(entry.gap);
         else this.#drop(entry, "storage", `The export failed: ${cause}`);
       }

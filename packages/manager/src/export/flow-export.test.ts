@@ -11,7 +11,7 @@ import { testFlow, testPeer } from "@bulrush/proto/testing";
 import { createMetrics } from "@bulrush/runtime";
 import { ManualClock, recordingLogger, tempDirectory } from "@bulrush/testkit";
 import { loadManagerConfig } from "../config/load-manager-config.ts";
-import { type Entry, ExportQueue } from "./export-queue.ts";
+import { type ExportEntry, ExportQueue } from "./export-queue.ts";
 import { startFlowExport } from "./flow-export.ts";
 
 function flow(namespace: string, port: number, atMs = 1000): RecordedFlow {
@@ -29,7 +29,7 @@ function queueWithTarget() {
     dropped: { inc: (by = 1) => void (target.dropped += by) },
     send(lines) {
       if (target.isDown) return Promise.reject(new Error("refused"));
-      for (const entry of lines.map((line) => JSON.parse(line) as Entry)) {
+      for (const entry of lines.map((line) => JSON.parse(line) as ExportEntry)) {
         if ("gap" in entry) target.gaps.push(entry.gap);
         else target.flows.push(entry);
       }

@@ -5,7 +5,7 @@ import type { Logger } from "@bulrush/runtime";
 import { type Attributes, diag, DiagLogLevel, type HrTime, SeverityNumber } from "@opentelemetry/api";
 import { OTLPLogExporter } from "@opentelemetry/exporter-logs-otlp-proto";
 import { detectResources, envDetector, resourceFromAttributes } from "@opentelemetry/resources";
-import type { Entry, Send } from "./export-queue.ts";
+import type { ExportEntry, Send } from "./export-queue.ts";
 
 const SCOPE = { name: "bulrush.flows" };
 
@@ -35,7 +35,7 @@ export function otlpTarget(url: string, clock: Clock, logger: Logger): Send {
     const shared = { instrumentationScope: SCOPE, hrTimeObserved: now, droppedAttributesCount: 0 };
     const resources = new Map([["", common]]);
     const records = lines.map((text) => {
-      const entry = JSON.parse(text) as Entry;
+      const entry = JSON.parse(text) as ExportEntry;
       const { node } = "gap" in entry ? entry.gap : entry;
       const resource = getOrInsert(resources, node, () => common.merge(resourceFromAttributes({ "host.name": node })));
       return { ...shared, resource, ...recordOf(entry, text, now) };
@@ -59,7 +59,7 @@ interface EventFields {
   readonly attributes: Attributes;
 }
 
-function recordOf(entry: Entry, text: string, now: HrTime): EventFields {
+function recordOf(entry: ExportEntry, text: string, now: HrTime): EventFields {
   const isGap = "gap" in entry;
   const severityText = isGap || entry.decision.verdict === "deny" ? "WARN" : "INFO";
   const attributes = isGap

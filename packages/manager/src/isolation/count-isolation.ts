@@ -28,7 +28,7 @@ import {
 import type { NamespaceIsolation } from "@bulrush/proto/admin";
 import { type LabelReader, type Selector, tryParseSelector } from "@bulrush/selector";
 import { podOwner, ruleListOf } from "@bulrush/verdict";
-import { matchesProbe, type Probe, type ProbeEnd, type Selects } from "./probe.ts";
+import { matchesProbe, type IsolationProbe, type IsolationProbeEnd, type Selects } from "./probe.ts";
 
 /** Work that yields after each small step, so that the caller can pause it. */
 type Steps<Result> = Generator<undefined, Result>;
@@ -157,7 +157,7 @@ function isolationOf(
   };
   const isIsolatedAt = (address: Address, direction: Direction): boolean => {
     const own = { address, labels };
-    const peers: ProbeEnd[] = [{ address, labels: UNKNOWN_POD }, { address: PUBLIC_ADDRESS[address.family] }];
+    const peers: IsolationProbeEnd[] = [{ address, labels: UNKNOWN_POD }, { address: PUBLIC_ADDRESS[address.family] }];
     const probes = peers.map((peer) => (direction === "ingress" ? { src: peer, dst: own } : { src: own, dst: peer }));
     return probes.some((probe) => denies(chain, direction, probe, selects));
   };
@@ -168,7 +168,7 @@ function isolationOf(
   };
 }
 
-function denies({ tiers, profiles }: Chain, direction: Direction, probe: Probe, selects: Selects): boolean {
+function denies({ tiers, profiles }: Chain, direction: Direction, probe: IsolationProbe, selects: Selects): boolean {
   const list = ruleListOf(direction);
   const decide = (rules: readonly Rule[] = []): "allow" | "deny" | "pass" | undefined => {
     for (const rule of rules) {

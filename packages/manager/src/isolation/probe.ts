@@ -8,14 +8,14 @@ import { protocolNumber, type Rule } from "@bulrush/model";
 import type { LabelReader } from "@bulrush/selector";
 import { inNets, netList } from "@bulrush/verdict";
 
-export interface ProbeEnd {
+export interface IsolationProbeEnd {
   readonly address: Address;
   /** Includes inherited labels. Absent outside the cluster, where no selector matches. */
   readonly labels?: LabelReader;
 }
 
 /** A TCP connection between ports that no rule lists. */
-export type Probe = Readonly<Record<"src" | "dst", ProbeEnd>>;
+export type IsolationProbe = Readonly<Record<"src" | "dst", IsolationProbeEnd>>;
 
 /** Evaluates the text of a selector. */
 export type Selects = (selector: string, labels: LabelReader) => boolean;
@@ -31,7 +31,7 @@ type ProbedRule = Exhaustive<
 
 const TCP = 6;
 
-export function matchesProbe(rule: ProbedRule, probe: Probe, selects: Selects): boolean {
+export function matchesProbe(rule: ProbedRule, probe: IsolationProbe, selects: Selects): boolean {
   if (rule.src_ports?.length || rule.dst_ports?.length) return false;
   if (rule.src_service || rule.dst_service || rule.dst_domains?.length || rule.dst_node_selector) return false;
   if (rule.protocol !== undefined && protocolNumber(rule.protocol) !== TCP) return false;
@@ -40,7 +40,12 @@ export function matchesProbe(rule: ProbedRule, probe: Probe, selects: Selects): 
   return matchesEnd(rule, "src", probe.src, selects) && matchesEnd(rule, "dst", probe.dst, selects);
 }
 
-function matchesEnd(rule: Rule, side: "src" | "dst", { address, labels }: ProbeEnd, selects: Selects): boolean {
+function matchesEnd(
+  rule: Rule,
+  side: "src" | "dst",
+  { address, labels }: IsolationProbeEnd,
+  selects: Selects,
+): boolean {
   const selector = rule[`${side}_selector`];
   if (selector && !(labels && selects(selector, labels))) return false;
   const notSelector = rule[`!${side}_selector`];

@@ -15,7 +15,7 @@ import type { CoreV1Event, V1ObjectMeta } from "@kubernetes/client-node";
 import type { ClusterAccess } from "../leader/lease.ts";
 import {
   CONDITION,
-  type Condition,
+  type StatusCondition,
   eventNamespace,
   KIND_LABEL,
   type StatusTarget,
@@ -95,7 +95,9 @@ function toPolicy(
   const { kind, target } = source;
   const { name = "", namespace = "", uid = "", generation = 0, resourceVersion: revision = "" } = object.metadata;
   const { [STATUS_ANNOTATION]: annotation, ...annotations } = object.metadata.annotations ?? {};
-  const conditions = Array.isArray(object.status?.conditions) ? (object.status.conditions as (Condition | null)[]) : [];
+  const conditions = Array.isArray(object.status?.conditions)
+    ? (object.status.conditions as (StatusCondition | null)[])
+    : [];
   const own = conditions.find((condition) => condition?.type === CONDITION);
   const message = target === "annotation" ? annotation?.replace(/ as of \S+$/, "") : own?.message;
   const times = [object.metadata.creationTimestamp, ...(object.metadata.managedFields ?? []).map(({ time }) => time)];

@@ -12,7 +12,7 @@ import type { PolicyObject } from "./status-writer.ts";
 /** Where the status is written. `kubectl describe` shows no Events for a Kubernetes NetworkPolicy. */
 export type StatusTarget = "condition" | "annotation" | "event";
 
-export type Condition = Partial<V1Condition>;
+export type StatusCondition = Partial<V1Condition>;
 
 /** The type of Bulrush's condition. */
 export const CONDITION = "bulrush.io/Enforced";
@@ -23,7 +23,7 @@ const MERGE_PATCH = { "content-type": "application/merge-patch+json" };
 
 interface Reference extends Pick<PolicyObject, "kind" | "namespace" | "name" | "uid" | "generation" | "revision"> {
   readonly collection: Collection;
-  readonly conditions: readonly (Condition | null)[];
+  readonly conditions: readonly (StatusCondition | null)[];
 }
 
 interface Write {

@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { abortable } from "@bulrush/base";
 import type { FleetProblem } from "@bulrush/proto/admin";
 import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
-import { httpError, statusOf } from "@bulrush/control-plane";
+import { httpError, httpStatusOf } from "@bulrush/control-plane";
 import type { StoredIndex } from "../advice/stored-index.ts";
 import { storageLimitBytes } from "../config/manager-table.ts";
 import type { Context } from "../context.ts";
@@ -20,14 +20,14 @@ import { startFlowExport } from "../export/flow-export.ts";
 import { type QueryOptions, QueryRunner } from "./query-runner.ts";
 import { DAY_MS } from "./storage/buckets.ts";
 import { isDamage } from "./storage/damage.ts";
-import type { Location } from "./storage/database.ts";
-import { causeOf } from "./threads.ts";
+import type { DatabaseLocation } from "./storage/database.ts";
+import { describeWorkerError } from "./threads.ts";
 import type { Receipt, Upload } from "./write/store-uploads.ts";
 import { WriteLoop } from "./write-loop.ts";
 
 export type RecordProblem = Pick<FleetProblem, "kind" | "message" | "remedy">;
 
-export interface FlowRecorder {
+export interface RecordWriter {
   /** Resolves once an upload is committed, or refused for its tickets. Rejects with HTTP status 503 for a retry. */
   store(upload: Upload): Promise<Receipt>;
   /** Rejects with HTTP status 429 if the caller has too many queries, and 503 if the database cannot answer in time. */
@@ -40,7 +40,7 @@ export interface FlowRecorder {
 export function createRecord(
   context: Pick<Context, "config" | "state" | "env" | "clock" | "logger" | "metrics">,
   index: StoredIndex,
-): FlowRecorder {
+): RecordWriter {
   const { config, clock, metrics } = context;
   const file = join(config.StateDir, "flows.db");
   const location = { url: config.DatabaseURL, file, limitBytes: storageLimitBytes(config.StorageLimit) };
@@ -80,10 +80,13 @@ export function createRecord(
       try {
         return await queries.run(query, options);
       } catch (error) {
-        if (options.signal.aborted || statusOf(error) === 429) throw error;
+        if (options.signal.aborted || httpStatusOf(error) === 429) throw error;
         errors.inc();
         if (location.url === "" && isDamage(error)) writes.reportDamage();
-        throw httpError(503, `The manager cannot read the flow record: ${writes.failure ?? causeOf(error)}`);
+        throw httpError(
+          503,
+          `The manager cannot read the flow record: ${writes.failure ?? describeWorkerError(error)}`,
+        );
       }
     },
 
@@ -107,7 +110,7 @@ export function createRecord(
  * @problem FlowStorageFailing The manager cannot write the flow record. Remedy: Enlarge the volume, or restore
  * PostgreSQL, before the agents' spools overflow.
  */
-function storageFailing({ url }: Location, directory: string, cause: string): RecordProblem {
+function storageFailing({ url }: DatabaseLocation, directory: string, cause: string): RecordProblem {
   return {
     kind: "FlowStorageFailing",
     message: `The manager cannot write the flow record, so agents keep flows until their spools are full: ${cause}`,

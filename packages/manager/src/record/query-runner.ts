@@ -11,7 +11,7 @@ import type { Context } from "../context.ts";
 import { withPolicyVerdict } from "./denials/episode.ts";
 import type { PagedResult, QueryTask } from "./query-worker.ts";
 import type { FlowSelection } from "./read/select-flows.ts";
-import type { Location } from "./storage/database.ts";
+import type { DatabaseLocation } from "./storage/database.ts";
 import { scriptOf } from "./threads.ts";
 
 /** Time for each worker task of a query. A slower read fails the query, and a slower replay is left out. */
@@ -25,7 +25,7 @@ export interface QueryOptions extends Omit<FlowSelection, "query"> {
 }
 
 interface QueryRunnerOptions extends Pick<Context, "clock" | "logger"> {
-  readonly location: Location;
+  readonly location: DatabaseLocation;
   readonly index: StoredIndex;
 }
 

@@ -6,10 +6,10 @@ import type { FlowDenial, FlowRecord, RecordedFlow } from "@bulrush/proto/flows"
 import workerpool from "workerpool";
 import { type ReadRequest, type ReadResult, readRecord } from "./read/read-record.ts";
 import { chunks } from "./storage/chunks.ts";
-import { type Database, type Location, openDatabase } from "./storage/database.ts";
+import { type Database, type DatabaseLocation, openDatabase } from "./storage/database.ts";
 
 export type QueryTask =
-  | { readonly location: Location; readonly request: ReadRequest }
+  | { readonly location: DatabaseLocation; readonly request: ReadRequest }
   | { readonly updates: readonly Update[]; readonly flows: readonly RecordedFlow[] };
 
 /** The flows are in pages, so that the main thread can decode them between other work. Unlike JSON, they share labels. */
@@ -20,7 +20,7 @@ export interface PagedResult extends Pick<ReadResult, "replays"> {
 
 let postgres: Database | undefined;
 
-async function read(location: Location, request: ReadRequest): Promise<PagedResult> {
+async function read(location: DatabaseLocation, request: ReadRequest): Promise<PagedResult> {
   // A file is opened for each query, because the writer replaces a corrupt one.
   const db = postgres ?? (await openDatabase(location, "reader"));
   if (location.url !== "") postgres = db;

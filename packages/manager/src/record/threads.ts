@@ -6,7 +6,7 @@ export function scriptOf(name: "write-worker" | "query-worker"): URL {
 }
 
 /** Describes a worker's error. That for a database host with several addresses has only a code. */
-export function causeOf(error: unknown): string {
+export function describeWorkerError(error: unknown): string {
   const { message, code } = error as NodeJS.ErrnoException;
   return truncate(message || (code ?? messageOf(error)), 300);
 }

@@ -9,8 +9,8 @@ import workerpool, { type Pool } from "workerpool";
 import type { Context } from "../context.ts";
 import { ClusterWatch, type WatchBatch } from "./naming/cluster-watch.ts";
 import { HOUR_MS } from "./storage/buckets.ts";
-import type { Location } from "./storage/database.ts";
-import { causeOf, scriptOf } from "./threads.ts";
+import type { DatabaseLocation } from "./storage/database.ts";
+import { describeWorkerError, scriptOf } from "./threads.ts";
 import type { Receipt, Upload } from "./write/store-uploads.ts";
 import type { Committed } from "./write/writer.ts";
 
@@ -30,7 +30,7 @@ const FIRST_CLEAN_UP_MS = HOUR_MS / 6;
 const CLEAN_UP_SHARE = 0.15;
 
 interface WriteLoopOptions extends Pick<Context, "state" | "clock" | "logger"> {
-  readonly location: Location;
+  readonly location: DatabaseLocation;
   readonly isExported: boolean;
   readonly onCommit: (committed: Committed) => void;
   readonly onError: () => void;
@@ -181,7 +181,7 @@ export class WriteLoop {
       this.#cleanUpDueMs = startMs + durationMs / CLEAN_UP_SHARE;
       if (!isComplete) return;
     } catch (error) {
-      logger.warn("Failed to delete expired flows", { cause: causeOf(error) });
+      logger.warn("Failed to delete expired flows", { cause: describeWorkerError(error) });
       this.#watch.repair();
     }
     this.#cleanUpDueMs = clock.monotonicMs() + HOUR_MS;
@@ -190,7 +190,7 @@ export class WriteLoop {
   }
 
   #onFailure(error: unknown, unsaved: WatchBatch | undefined): void {
-    const cause = causeOf(error);
+    const cause = describeWorkerError(error);
     if (cause !== this.#failure && !this.#isStopping)
       this.#options.logger.error("Failed to write the flow record", { cause });
     this.#failure = cause;

@@ -1,19 +1,19 @@
 /** The thread that writes the flow record. */
 import workerpool from "workerpool";
-import type { Location } from "./storage/database.ts";
+import type { DatabaseLocation } from "./storage/database.ts";
 import type { Upload } from "./write/store-uploads.ts";
-import { type Batch, Writer } from "./write/writer.ts";
+import { type WriteBatch, Writer } from "./write/writer.ts";
 
 let writer: Writer | undefined;
 
-function writerFor(location: Location): Writer {
+function writerFor(location: DatabaseLocation): Writer {
   writer ??= new Writer(location);
   return writer;
 }
 
 workerpool.worker({
-  commit: (location: Location, batch: Omit<Batch, "uploads">, uploads: readonly string[]) =>
+  commit: (location: DatabaseLocation, batch: Omit<WriteBatch, "uploads">, uploads: readonly string[]) =>
     writerFor(location).commit({ ...batch, uploads: uploads.map((json) => JSON.parse(json) as Upload) }),
-  cleanUpStep: (location: Location, nowMs: number) => writerFor(location).cleanUpStep(nowMs),
+  cleanUpStep: (location: DatabaseLocation, nowMs: number) => writerFor(location).cleanUpStep(nowMs),
   close: () => writer?.close(),
 });

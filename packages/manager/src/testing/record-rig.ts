@@ -4,7 +4,7 @@ import { ManualClock } from "@bulrush/testkit";
 import { sql } from "kysely";
 import { ClusterStore } from "../cluster-state.ts";
 import { ClusterWatch } from "../record/naming/cluster-watch.ts";
-import { type Location, openDatabase } from "../record/storage/database.ts";
+import { type DatabaseLocation, openDatabase } from "../record/storage/database.ts";
 import { readRecord } from "../record/read/read-record.ts";
 import type { Receipt, Upload } from "../record/write/store-uploads.ts";
 import { type Committed, Writer } from "../record/write/writer.ts";
@@ -84,13 +84,13 @@ export class RecordRig {
   readonly writer: Writer;
   /** While this is set, a commit returns its flows, and issues no tickets. */
   isExported = false;
-  readonly #location: Location;
+  readonly #location: DatabaseLocation;
   readonly #state = new ClusterStore();
   readonly #watch: ClusterWatch;
   #second: number;
   static #sequence = 0;
 
-  constructor(location: Location, second: number, updates: readonly Update[]) {
+  constructor(location: DatabaseLocation, second: number, updates: readonly Update[]) {
     this.#location = location;
     this.#second = second;
     this.writer = new Writer(location);

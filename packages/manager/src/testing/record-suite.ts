@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Location } from "../record/storage/database.ts";
+import type { DatabaseLocation } from "../record/storage/database.ts";
 import { denialSuite } from "./denial-suite.ts";
 import { periodSuite } from "./period-suite.ts";
 import { DAY_SECS, flow, lines, ms, pod, RecordRig, resource } from "./record-rig.ts";
@@ -9,7 +9,7 @@ import { storageSuite } from "./storage-suite.ts";
 import { ticketSuite } from "./ticket-suite.ts";
 
 /** Registers the tests of the record that run on both databases. `create` returns an empty one. */
-export function recordSuite(create: () => Location | Promise<Location>): void {
+export function recordSuite(create: () => DatabaseLocation | Promise<DatabaseLocation>): void {
   const it: RecordTest = (title, body, options) =>
     void test(title, async (t) => {
       const location = { ...(await create()), ...options };

@@ -1,6 +1,6 @@
 /** Shared fixtures of the record's test suites. Each suite runs on SQLite and on PostgreSQL. */
 import type { Update } from "@bulrush/model";
-import type { Location } from "../record/storage/database.ts";
+import type { DatabaseLocation } from "../record/storage/database.ts";
 import { pod, type RecordRig } from "./record-rig.ts";
 
 /** Starts a replica at a second of the test, in a cluster with these objects. */
@@ -9,8 +9,8 @@ export type Start = (second: number, ...updates: Update[]) => Promise<RecordRig>
 /** Registers a test that has an empty database of its own. */
 export type RecordTest = (
   title: string,
-  body: (start: Start, location: Location) => Promise<void>,
-  options?: Pick<Location, "limitBytes">,
+  body: (start: Start, location: DatabaseLocation) => Promise<void>,
+  options?: Pick<DatabaseLocation, "limitBytes">,
 ) => void;
 
 export const WEB = pod("shop/web-1", "10.0.1.2");

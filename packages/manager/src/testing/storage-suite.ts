@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { existsSync, globSync, readFileSync, statSync } from "node:fs";
 import { pushAll } from "@bulrush/base";
-import type { Location } from "../record/storage/database.ts";
+import type { DatabaseLocation } from "../record/storage/database.ts";
 import { flow, lines, ms, pod, RecordRig, resource } from "./record-rig.ts";
 import { DB, DENY, range, type RecordTest, WEB } from "./record-test.ts";
 
@@ -119,7 +119,7 @@ export function storageSuite(it: RecordTest): void {
   });
 }
 
-async function assertRefused(location: Location): Promise<void> {
+async function assertRefused(location: DatabaseLocation): Promise<void> {
   const refusal = /older than release 0\.2\.0\. Run a manager of 0\.2\.0/;
   const rig = new RecordRig(location, 20, [GUEST.update]);
   const before = await dumpTables(rig, location);
@@ -135,7 +135,7 @@ async function assertRefused(location: Location): Promise<void> {
 }
 
 /** Returns the rows of every table, by its name. */
-async function dumpTables(rig: RecordRig, { url }: Location): Promise<Map<string, unknown[]>> {
+async function dumpTables(rig: RecordRig, { url }: DatabaseLocation): Promise<Map<string, unknown[]>> {
   const tables = await rig.sql<{ name: string }>(
     url === ""
       ? "SELECT name FROM sqlite_schema WHERE type = 'table'"

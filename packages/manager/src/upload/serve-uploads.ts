@@ -8,7 +8,7 @@ import { type Auth, createHttpApp, type HttpApp, httpError, requestListener } fr
 import { type HttpServerHandle, serveHttp } from "@bulrush/runtime";
 import type { Context } from "../context.ts";
 import { OVERDUE_MS } from "../record/read/running-time.ts";
-import type { FlowRecorder } from "../record/create-record.ts";
+import type { RecordWriter } from "../record/create-record.ts";
 import { normalizeUpload, parseUpload } from "./parse-upload.ts";
 
 /** An upload with a larger body is rejected with HTTP 413. */
@@ -40,7 +40,7 @@ const UPLOAD_PATHS = ["/v1/flows", "/v2/flows"];
 /** Serves the uploads, and the routes that `addRoutes` adds, which need no client certificate. */
 export function serveUploads(
   { config, auth, clock, logger }: Pick<Context, "config" | "clock" | "logger"> & { auth: Pick<Auth, "identifyNode"> },
-  record: Pick<FlowRecorder, "store">,
+  record: Pick<RecordWriter, "store">,
   addRoutes: (app: HttpApp) => void,
 ): HttpServerHandle {
   const { ServerKeyFile: keyFile, ServerCertFile: certFile, CAFile: caFile, ClientCN, ClientURISAN } = config;

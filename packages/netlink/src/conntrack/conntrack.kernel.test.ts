@@ -6,7 +6,7 @@ import { NETLINK_NETFILTER, NLM_F } from "../message/header.ts";
 import type { MessageWriter } from "../message/message-writer.ts";
 import { writeNfgen } from "../message/nfgen.ts";
 import { NetlinkSocket } from "../socket/netlink-socket.ts";
-import type { Flow } from "./flow.ts";
+import type { ConntrackFlow } from "./flow.ts";
 import { openConntrack } from "./open-conntrack.ts";
 
 const CT_NEW = 1 << 8;
@@ -199,7 +199,7 @@ kernelTests(import.meta.filename, () => {
   test("deleteFlowsWhere() deletes and counts the IPv4 and IPv6 flows that match the predicate", () => {
     const { listFlows } = seedFlows();
     const ports = new Set([54, 55, 57]);
-    const shouldDelete = ({ original }: Flow): boolean => ports.has(original.destinationPort ?? 0);
+    const shouldDelete = ({ original }: ConntrackFlow): boolean => ports.has(original.destinationPort ?? 0);
     assert.equal(openConntrack().deleteFlowsWhere(shouldDelete), 3);
     assert.deepEqual(listFlows(), ["10.0.0.1>10.0.0.2", "fd00::1>fd00::2"]);
     assert.equal(openConntrack().deleteFlowsWhere(shouldDelete), 0);

@@ -4,7 +4,7 @@ import { malformed } from "../message/malformed.ts";
 import type { MessageReader } from "../message/message-reader.ts";
 import type { MessageWriter } from "../message/message-writer.ts";
 import { NFGEN_BYTES } from "../message/nfgen.ts";
-import type { Flow, FlowTuple } from "./flow.ts";
+import type { ConntrackFlow, FlowTuple } from "./flow.ts";
 import { AF_INET, AF_INET6 } from "../route/constants.ts";
 import { addressText, mustAddress } from "../route/text-codec.ts";
 
@@ -43,14 +43,14 @@ const FILTER_FLAG = { source: 1, destination: 2 } as const;
 const HEADER_BYTES = 4;
 
 /** Selects the flows that have an address at one end of one direction. */
-export interface FlowFilter {
+export interface ConntrackFilter {
   readonly direction: "original" | "reply";
   readonly end: "source" | "destination";
   readonly address: string;
 }
 
 /** Encodes the tuple and the CTA_FILTER attribute of a dump request. Throws NETLINK_ARGUMENT for an invalid address. */
-export function writeFilter(writer: MessageWriter, { address: text, direction, end }: FlowFilter): void {
+export function writeFilter(writer: MessageWriter, { address: text, direction, end }: ConntrackFilter): void {
   const address = mustAddress(text);
   const isOriginal = direction === "original";
   const tuple = writer.nest(isOriginal ? CTA.TUPLE_ORIG : CTA.TUPLE_REPLY);
@@ -70,7 +70,7 @@ export function writeFilter(writer: MessageWriter, { address: text, direction, e
  * Revocation waits for the whole table to be decoded, so this works on offsets. Without TurboFan, which the agent
  * disables, an `AttributeReader` for each nested attribute takes more than twice as long.
  */
-export function decodeFlow(message: MessageReader): Flow | undefined {
+export function decodeFlow(message: MessageReader): ConntrackFlow | undefined {
   const addressFamily = message.u8(0);
   if (addressFamily !== AF_INET && addressFamily !== AF_INET6) return undefined;
   const family = addressFamily === AF_INET ? 4 : 6;
@@ -79,7 +79,7 @@ export function decodeFlow(message: MessageReader): Flow | undefined {
   const original = find(bytes, start, end, CTA.TUPLE_ORIG);
   const reply = find(bytes, start, end, CTA.TUPLE_REPLY);
   if (original === undefined || reply === undefined) return undefined;
-  const flow: { -readonly [K in keyof Flow]: Flow[K] } = {
+  const flow: { -readonly [K in keyof ConntrackFlow]: ConntrackFlow[K] } = {
     family,
     protocol: integer(bytes, child(bytes, child(bytes, original, CTA_TUPLE.PROTO), CTA_PROTO.NUM), 1) ?? 0,
     original: decodeTuple(bytes, original, family),
@@ -102,14 +102,14 @@ export function decodeFlow(message: MessageReader): Flow | undefined {
 }
 
 /** The source address of each direction of a flow. */
-export interface FlowEnds {
+export interface ConntrackSources {
   readonly family: Family;
   readonly original: string;
   readonly reply: string;
 }
 
 /** Like {@link decodeFlow}, but decodes only what a search by address needs. */
-export function decodeEnds(message: MessageReader): FlowEnds | undefined {
+export function decodeEnds(message: MessageReader): ConntrackSources | undefined {
   const addressFamily = message.u8(0);
   if (addressFamily !== AF_INET && addressFamily !== AF_INET6) return undefined;
   const family = addressFamily === AF_INET ? 4 : 6;

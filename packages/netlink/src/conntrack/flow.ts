@@ -10,7 +10,7 @@ export interface FlowTuple {
 }
 
 /** A conntrack entry. */
-export interface Flow {
+export interface ConntrackFlow {
   readonly family: 4 | 6;
   /** IP protocol number. */
   readonly protocol: number;
@@ -31,7 +31,7 @@ export interface Flow {
 
 /** A listed conntrack entry that can be deleted. */
 export interface FlowEntry {
-  readonly flow: Flow;
+  readonly flow: ConntrackFlow;
   /** Deletes the entry. Returns false if it had already expired. Throws a NetlinkError. */
   readonly delete: () => boolean;
 }
@@ -39,12 +39,12 @@ export interface FlowEntry {
 /** Synchronous access to the conntrack table of one network namespace. Not thread-safe. */
 export interface ConntrackConnection {
   /** Returns the flows that were opened to a canonical address, or all IPv4 and IPv6 flows. */
-  flows(filter?: { readonly originalDestination: string }): Flow[];
+  flows(filter?: { readonly originalDestination: string }): ConntrackFlow[];
   /**
    * Calls `visit` for each IPv4 and IPv6 flow, without holding the table in memory. The kernel skips the flows whose
    * mark lacks a bit of `markMask`.
    */
-  forEachFlow(visit: (flow: Flow) => void, markMask?: number): void;
+  forEachFlow(visit: (flow: ConntrackFlow) => void, markMask?: number): void;
   /**
    * Lists the flows that have one of the canonical `addresses` at either end: as the original source or the reply
    * source, which are the addresses before source NAT and after destination NAT. A flow can be listed twice.
@@ -61,7 +61,7 @@ export interface ConntrackConnection {
    * `beforeDelete` runs after all flows have been matched and before any is deleted. If a deletion fails, the other flows
    * are still deleted, and then the first error is thrown.
    */
-  deleteFlowsWhere(matches: (flow: Flow) => boolean, beforeDelete?: () => void): number;
+  deleteFlowsWhere(matches: (flow: ConntrackFlow) => boolean, beforeDelete?: () => void): number;
   /** Closes the socket. The connection must not be used afterward. */
   close(): void;
 }

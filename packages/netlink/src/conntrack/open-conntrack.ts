@@ -8,8 +8,8 @@ import { NFGEN_BYTES, writeNfgen } from "../message/nfgen.ts";
 import { AF_UNSPEC } from "../route/constants.ts";
 import { kernelFamily } from "../route/text-codec.ts";
 import { NetlinkSocket } from "../socket/netlink-socket.ts";
-import { CTA, decodeEnds, decodeFlow, type FlowEnds, type FlowFilter, writeFilter } from "./flow-codec.ts";
-import type { ConntrackConnection, Flow, FlowEntry } from "./flow.ts";
+import { CTA, decodeEnds, decodeFlow, type ConntrackSources, type ConntrackFilter, writeFilter } from "./flow-codec.ts";
+import type { ConntrackConnection, ConntrackFlow, FlowEntry } from "./flow.ts";
 
 /** ctnetlink message types: the high byte is the nfnetlink subsystem (1) and the low byte is the command. */
 const CT_NEW = 1 << 8;
@@ -41,7 +41,7 @@ export function openConntrack(options: ConntrackOptions = {}): ConntrackConnecti
  * Lists all IPv4 and IPv6 flows of the current network namespace, reading 32 KiB at a time. The caller must finish the
  * iterator or call its `return`. Throws a NetlinkError.
  */
-export function* dumpFlows(): Generator<Flow> {
+export function* dumpFlows(): Generator<ConntrackFlow> {
   using socket = closing(NetlinkSocket.open(NETLINK_NETFILTER, {}));
   for (const part of socket.dumpInParts("List flows", CT_GET, dumpRequest(AF_UNSPEC), decodeFlow)) yield* part;
 }
@@ -60,11 +60,11 @@ export function createConntrack(
    */
   const canFilter = { 4: true, 6: true };
 
-  function dump<T>(request: DumpRequest, decode: (flow: Flow, message: MessageReader) => T | undefined): T[] {
+  function dump<T>(request: DumpRequest, decode: (flow: ConntrackFlow, message: MessageReader) => T | undefined): T[] {
     return socket.dump("List flows", CT_GET, request, withFlow(decode));
   }
 
-  function flows({ originalDestination: address }: { originalDestination?: string } = {}): Flow[] {
+  function flows({ originalDestination: address }: { originalDestination?: string } = {}): ConntrackFlow[] {
     if (address === undefined) return dump(dumpRequest(AF_UNSPEC), (flow) => flow);
     const family = familyOf(address);
     // An inverted IPv6 filter could return nothing, which looks like a correct answer.
@@ -73,7 +73,7 @@ export function createConntrack(
     return dump(request, (flow) => (flow.original.destination === address ? flow : undefined));
   }
 
-  function forEachFlow(visit: (flow: Flow) => void, markMask?: number): void {
+  function forEachFlow(visit: (flow: ConntrackFlow) => void, markMask?: number): void {
     const request = (writer: MessageWriter): void => {
       writeNfgen(writer, AF_UNSPEC);
       if (markMask === undefined) return;
@@ -89,7 +89,7 @@ export function createConntrack(
     const wanted = new Set(addresses);
     using dumps = closing(openSocket());
     const decodeEntry = withFlow(entryOf);
-    const list = (family: number, filter: FlowFilter | undefined, onFlow: (ends: FlowEnds) => void) =>
+    const list = (family: number, filter: ConntrackFilter | undefined, onFlow: (ends: ConntrackSources) => void) =>
       dumps.dumpInParts("List flows", CT_GET, dumpRequest(family, filter), (message) => {
         const ends = decodeEnds(message);
         if (ends === undefined) return undefined;
@@ -127,7 +127,7 @@ export function createConntrack(
     Object.assign(sizes, counts);
   }
 
-  function entryOf(flow: Flow, message: MessageReader): FlowEntry {
+  function entryOf(flow: ConntrackFlow, message: MessageReader): FlowEntry {
     const identity: [type: number, value: Uint8Array][] = [];
     const attributes = message.attributes(NFGEN_BYTES);
     while (attributes.next()) {
@@ -160,7 +160,7 @@ export function createConntrack(
     }
   }
 
-  function deleteFlowsWhere(matches: (flow: Flow) => boolean, beforeDelete?: () => void): number {
+  function deleteFlowsWhere(matches: (flow: ConntrackFlow) => boolean, beforeDelete?: () => void): number {
     // One dump covers both IP families, because each dump walks the hash table that all namespaces share.
     const entries = dump(dumpRequest(AF_UNSPEC), (flow, message) =>
       matches(flow) ? entryOf(flow, message) : undefined,
@@ -188,7 +188,7 @@ export function createConntrack(
   };
 }
 
-function dumpRequest(family: number, filter?: FlowFilter): DumpRequest {
+function dumpRequest(family: number, filter?: ConntrackFilter): DumpRequest {
   return (writer) => {
     writeNfgen(writer, family);
     if (filter !== undefined) writeFilter(writer, filter);
@@ -196,7 +196,9 @@ function dumpRequest(family: number, filter?: FlowFilter): DumpRequest {
 }
 
 /** Returns a message decoder that passes IPv4 and IPv6 flows to `decode`, and skips other entries. */
-function withFlow<T>(decode: (flow: Flow, message: MessageReader) => T): (message: MessageReader) => T | undefined {
+function withFlow<T>(
+  decode: (flow: ConntrackFlow, message: MessageReader) => T,
+): (message: MessageReader) => T | undefined {
   return (message) => {
     const flow = decodeFlow(message);
     return flow && decode(flow, message);

@@ -9,7 +9,7 @@ import { systemError } from "../system/errno.ts";
 import { attachFilter, trySetOption } from "../system/socket-fd.ts";
 import { CREATED, eventFilter, OFFSET, STATE, STATUS, WITHIN } from "./event-filter.ts";
 import { CTA, decodeFlow, find, lengthOf } from "./flow-codec.ts";
-import type { Flow } from "./flow.ts";
+import type { ConntrackFlow } from "./flow.ts";
 
 /** NFNLGRP_CONNTRACK_NEW and NFNLGRP_CONNTRACK_UPDATE. */
 const GROUPS = [1, 2];
@@ -36,7 +36,7 @@ interface FlowEventOptions {
    * Reports that a connection was opened, answered or both. A refusal is no answer. `key` is equal for connections that
    * differ only in their ICMP ID or within a source port class. `decode` is slow, and valid only during the call.
    */
-  readonly onEvent: (key: string, opened: 0 | 1, answered: 0 | 1, decode: () => Flow) => void;
+  readonly onEvent: (key: string, opened: 0 | 1, answered: 0 | 1, decode: () => ConntrackFlow) => void;
   /** Called after the receive buffer has overflowed. */
   readonly onLost: () => void;
 }

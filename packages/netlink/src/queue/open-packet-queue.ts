@@ -57,7 +57,7 @@ export interface QueuedPacket {
   /** The packet, from its IP header on. */
   readonly bytes: Uint8Array;
   /** Lets the packet continue unchanged, or drops it. Call it exactly once. Does nothing after the queue has closed. */
-  readonly release: (verdict: keyof typeof NF_VERDICT) => void;
+  readonly setVerdict: (verdict: keyof typeof NF_VERDICT) => void;
 }
 
 export interface PacketQueueOptions {
@@ -65,7 +65,7 @@ export interface PacketQueueOptions {
   readonly queue: number;
   /** How much of each packet to copy. Default: 60,000 bytes. */
   readonly copyBytes?: number;
-  /** Receives a packet, which the kernel holds until it is released. Packets may be released in any order. */
+  /** Receives a packet, which the kernel holds until it has a verdict. Verdicts may be set in any order. */
   readonly onPacket: (packet: QueuedPacket) => void;
   /** Receives the losses since its last call, within about a second. */
   readonly onLoss?: (losses: QueueLosses) => void;
@@ -81,9 +81,9 @@ export interface PacketQueueOptions {
 export interface PacketQueue {
   /**
    * Reads the packets that `onPacket` has not received yet, and then unbinds the queue. The kernel drops the packets that
-   * have not been released by then.
+   * have no verdict by then.
    *
-   * @param onUnread Receives those packets in place of `onPacket`, and must release them at once. By default, they are accepted.
+   * @param onUnread Receives those packets in place of `onPacket`, and must set their verdicts at once. By default, they are accepted.
    */
   close(onUnread?: (packet: QueuedPacket) => void): Promise<void>;
 }
@@ -105,7 +105,7 @@ export function openPacketQueue(options: PacketQueueOptions): PacketQueue {
   let state: "open" | "draining" | "drained" = "open";
   let flushed = 0;
   let reportedOverflows = 0;
-  /** The number of packets that were released or reported to `onBypass`. */
+  /** The number of packets that got a verdict or were reported to `onBypass`. */
   let accounted = 0;
   let lossTimer: NodeJS.Timeout | undefined;
 
@@ -131,7 +131,7 @@ export function openPacketQueue(options: PacketQueueOptions): PacketQueue {
     onBypass(bypassed);
   }
 
-  function release(id: number, action: keyof typeof NF_VERDICT): void {
+  function setVerdict(id: number, action: keyof typeof NF_VERDICT): void {
     if (monitor.isClosing) return;
     accounted++;
     // A batch verdict also covers earlier packets, so that a lost message cannot leave a packet in the queue.
@@ -168,7 +168,7 @@ export function openPacketQueue(options: PacketQueueOptions): PacketQueue {
     reportLosses();
   }
 
-  function close(onUnread = (packet: QueuedPacket): void => packet.release("accept")): Promise<void> {
+  function close(onUnread = (packet: QueuedPacket): void => packet.setVerdict("accept")): Promise<void> {
     if (state !== "open" || monitor.isClosing) return closed.promise;
     state = "draining";
     onPacket = onUnread;
@@ -214,7 +214,7 @@ export function openPacketQueue(options: PacketQueueOptions): PacketQueue {
         // Object rest and spread would cost more than decoding the packet.
         const { bytes, id, inputDevice, isPrerouting, mark } = packet;
         held++;
-        onPacket({ bytes, inputDevice, isPrerouting, mark, release: (action) => release(id, action) });
+        onPacket({ bytes, inputDevice, isPrerouting, mark, setVerdict: (action) => setVerdict(id, action) });
       }
     },
     onBurst(lost) {
@@ -274,7 +274,9 @@ function writeBind(writer: MessageWriter, queue: number, copyBytes: number, fail
   writer.endMessage();
 }
 
-function decodePacket(message: MessageReader): (Omit<QueuedPacket, "release"> & { readonly id: number }) | undefined {
+function decodePacket(
+  message: MessageReader,
+): (Omit<QueuedPacket, "setVerdict"> & { readonly id: number }) | undefined {
   if (message.type !== NFQNL_MSG.PACKET) return undefined;
   let header: Buffer | undefined;
   let bytes: Uint8Array = new Uint8Array(0);

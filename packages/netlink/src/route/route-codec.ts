@@ -6,7 +6,7 @@ import type { MessageReader } from "../message/message-reader.ts";
 import type { MessageWriter } from "../message/message-writer.ts";
 import type { RouteScope } from "./address.ts";
 import { AF_INET, AF_INET6, ROUTE_BODY_BYTES } from "./constants.ts";
-import { type NextHop, type Route, ROUTE_TYPES, type RouteQuery, type RouteType } from "./route.ts";
+import { type NextHop, type Route, ROUTE_TYPES, type RouteQuery, type KernelRouteType } from "./route.ts";
 import { scopeName, scopeNumber } from "./scope.ts";
 import { addressBytesOf, addressText, badArgument, kernelFamily, mustAddress, mustCidr } from "./text-codec.ts";
 
@@ -96,7 +96,7 @@ export function writeRouteSelector(writer: MessageWriter, route: Route): void {
   writeBody(writer, route, mustCidr(route.destination), type, scope, route.protocol ?? 0);
 }
 
-function defaultScope(route: Route, type: RouteType): RouteScope {
+function defaultScope(route: Route, type: KernelRouteType): RouteScope {
   if (type === "local") return "host";
   if (type !== "unicast" || route.via !== undefined || route.hops !== undefined) return "universe";
   return "link";

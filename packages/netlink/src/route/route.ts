@@ -14,7 +14,7 @@ export const ROUTE_TYPES = [
   "throw",
   "nat",
 ] as const;
-export type RouteType = NonNullable<(typeof ROUTE_TYPES)[number]>;
+export type KernelRouteType = NonNullable<(typeof ROUTE_TYPES)[number]>;
 
 /** One hop of a multipath route. */
 export interface NextHop {
@@ -44,7 +44,7 @@ export interface Route {
   /** Canonical CIDR; "0.0.0.0/0" and "::/0" for the default route. */
   readonly destination: string;
   /** Route type. Defaults to "unicast". */
-  readonly type?: RouteType;
+  readonly type?: KernelRouteType;
   /** Interface index. */
   readonly device?: number;
   /** Gateway address. An IPv4 route may have an IPv6 gateway. */

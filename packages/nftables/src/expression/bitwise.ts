@@ -1,6 +1,6 @@
 import { readValue, writeValue } from "../wire/data-value.ts";
 import { hex } from "../wire/bytes.ts";
-import type { Codec } from "./codec.ts";
+import type { ExpressionCodec } from "./codec.ts";
 
 /** Computes `dreg = (sreg & mask) ^ xor` over the length of the mask. */
 export interface BitwiseExpression {
@@ -25,7 +25,7 @@ export function maskAndXor(
 /** Constants from linux/netfilter/nf_tables.h: enum nft_bitwise_attributes. */
 const NFTA_BITWISE = { SREG: 1, DREG: 2, LEN: 3, MASK: 4, XOR: 5, OP: 6 } as const;
 
-export const BITWISE_CODEC: Codec<BitwiseExpression> = {
+export const BITWISE_CODEC: ExpressionCodec<BitwiseExpression> = {
   attributes: NFTA_BITWISE,
   write(writer, bitwise) {
     writer.attrU32be(NFTA_BITWISE.SREG, bitwise.sreg);

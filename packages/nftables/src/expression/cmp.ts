@@ -1,6 +1,6 @@
 import { readValue, writeValue } from "../wire/data-value.ts";
 import { hex } from "../wire/bytes.ts";
-import type { Codec } from "./codec.ts";
+import type { ExpressionCodec } from "./codec.ts";
 
 /** Matches if `register op data` is true, comparing `data.length` bytes lexicographically. */
 export interface CmpExpression {
@@ -17,7 +17,7 @@ const OPS: readonly CmpOp[] = ["eq", "neq", "lt", "lte", "gt", "gte"];
 /** Constants from linux/netfilter/nf_tables.h: enum nft_cmp_attributes. */
 const NFTA_CMP = { SREG: 1, OP: 2, DATA: 3 } as const;
 
-export const CMP_CODEC: Codec<CmpExpression> = {
+export const CMP_CODEC: ExpressionCodec<CmpExpression> = {
   attributes: NFTA_CMP,
   write(writer, cmp) {
     writer.attrU32be(NFTA_CMP.SREG, cmp.sreg);

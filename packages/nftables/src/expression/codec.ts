@@ -4,7 +4,7 @@ import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 export type SetText = (lookup: { readonly set: string; readonly setId?: number }) => string;
 
 /** The kernel encoding and the canonical text of one type of expression. */
-export interface Codec<E> {
+export interface ExpressionCodec<E> {
   /** The attribute types that `read` supports, by name. An expression with any other attribute decodes as "unknown". */
   readonly attributes: Readonly<Record<string, number>>;
   write(writer: MessageWriter, expression: E): void;

@@ -1,4 +1,4 @@
-import type { Codec } from "./codec.ts";
+import type { ExpressionCodec } from "./codec.ts";
 
 /** Matches while the rule has at most `count` live connections, or more than `count` if `over` is set. */
 export interface ConnlimitExpression {
@@ -11,7 +11,7 @@ export interface ConnlimitExpression {
 const NFTA_CONNLIMIT = { COUNT: 1, FLAGS: 2 } as const;
 const NFT_CONNLIMIT_F_INV = 1;
 
-export const CONNLIMIT_CODEC: Codec<ConnlimitExpression> = {
+export const CONNLIMIT_CODEC: ExpressionCodec<ConnlimitExpression> = {
   attributes: NFTA_CONNLIMIT,
   write(writer, connlimit) {
     writer.attrU32be(NFTA_CONNLIMIT.COUNT, connlimit.count);

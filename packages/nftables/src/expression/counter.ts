@@ -1,4 +1,4 @@
-import type { Codec } from "./codec.ts";
+import type { ExpressionCodec } from "./codec.ts";
 
 /** Counts the packets and bytes that reach this point in the rule. */
 export interface CounterExpression {
@@ -10,7 +10,7 @@ export interface CounterExpression {
 /** Constants from linux/netfilter/nf_tables.h: enum nft_counter_attributes. */
 const NFTA_COUNTER = { BYTES: 1, PACKETS: 2, PAD: 3 } as const;
 
-export const COUNTER_CODEC: Codec<CounterExpression> = {
+export const COUNTER_CODEC: ExpressionCodec<CounterExpression> = {
   attributes: NFTA_COUNTER,
   write(writer, counter) {
     writer.attrU64be(NFTA_COUNTER.BYTES, counter.bytes);

@@ -1,4 +1,4 @@
-import type { Codec } from "./codec.ts";
+import type { ExpressionCodec } from "./codec.ts";
 
 /**
  * Loads or sets a conntrack field. If the packet has no conntrack entry, loading any field but `state` ends the rule.
@@ -29,7 +29,7 @@ export const CT_KEY = {
 /** Constants from linux/netfilter/nf_tables.h: enum nft_ct_attributes. */
 const NFTA_CT = { DREG: 1, KEY: 2, DIRECTION: 3, SREG: 4 } as const;
 
-export const CT_CODEC: Codec<CtExpression> = {
+export const CT_CODEC: ExpressionCodec<CtExpression> = {
   attributes: NFTA_CT,
   write(writer, ct) {
     writer.attrU32be(NFTA_CT.KEY, ct.key);

@@ -1,4 +1,4 @@
-import type { Codec } from "./codec.ts";
+import type { ExpressionCodec } from "./codec.ts";
 
 /** Changes a set from the packet path, with a register's value as the element. */
 export interface DynsetExpression {
@@ -16,7 +16,7 @@ export interface DynsetExpression {
 export const DYNSET_OP = { update: 1, delete: 2 } as const;
 const NFTA_DYNSET = { SET_NAME: 1, OP: 3, SREG_KEY: 4, TIMEOUT: 6, PAD: 8, FLAGS: 9 } as const;
 
-export const DYNSET_CODEC: Codec<DynsetExpression> = {
+export const DYNSET_CODEC: ExpressionCodec<DynsetExpression> = {
   attributes: NFTA_DYNSET,
   write(writer, dynset) {
     writer.attrString(NFTA_DYNSET.SET_NAME, dynset.set);

@@ -2,7 +2,7 @@ import { weakCache } from "@bulrush/base";
 import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 import { BITWISE_CODEC, type BitwiseExpression } from "./bitwise.ts";
 import { CMP_CODEC, type CmpExpression } from "./cmp.ts";
-import type { Codec, SetText } from "./codec.ts";
+import type { ExpressionCodec, SetText } from "./codec.ts";
 import { CONNLIMIT_CODEC, type ConnlimitExpression } from "./connlimit.ts";
 import { COUNTER_CODEC, type CounterExpression } from "./counter.ts";
 import { CT_CODEC, type CtExpression } from "./ct.ts";
@@ -44,7 +44,7 @@ export type Expression =
   | UnknownExpression;
 
 /** The codec of each supported expression type. */
-const CODECS: Readonly<Record<Exclude<Expression["name"], "unknown">, Codec<Expression>>> = {
+const CODECS: Readonly<Record<Exclude<Expression["name"], "unknown">, ExpressionCodec<Expression>>> = {
   bitwise: BITWISE_CODEC,
   cmp: CMP_CODEC,
   connlimit: CONNLIMIT_CODEC,
@@ -143,7 +143,7 @@ function readExpression(attributes: AttributeReader): Expression {
   return kernelName === "notrack" ? { name: "notrack" } : { name: "unknown", kernelName, data: new Uint8Array(0) };
 }
 
-function supportsAll(codec: Codec<Expression>, attributes: AttributeReader): boolean {
+function supportsAll(codec: ExpressionCodec<Expression>, attributes: AttributeReader): boolean {
   const supported = Object.values(codec.attributes);
   while (attributes.next()) if (!supported.includes(attributes.type)) return false;
   return true;

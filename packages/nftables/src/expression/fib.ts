@@ -1,4 +1,4 @@
-import type { Codec } from "./codec.ts";
+import type { ExpressionCodec } from "./codec.ts";
 
 /** Looks up the packet's source or destination address in the routing table. */
 export interface FibExpression {
@@ -18,7 +18,7 @@ export const FIB_FLAG = { saddr: 1, daddr: 2, mark: 4, iif: 8, oif: 16 } as cons
 /** Constants from linux/netfilter/nf_tables.h: enum nft_fib_attributes. */
 const NFTA_FIB = { DREG: 1, RESULT: 2, FLAGS: 3 } as const;
 
-export const FIB_CODEC: Codec<FibExpression> = {
+export const FIB_CODEC: ExpressionCodec<FibExpression> = {
   attributes: NFTA_FIB,
   write(writer, fib) {
     writer.attrU32be(NFTA_FIB.DREG, fib.dreg);

@@ -1,7 +1,7 @@
 import type { Verdict } from "../statement.ts";
-import { readData, verdictText, writeValue, writeVerdict } from "../wire/data-value.ts";
+import { readData, formatNftVerdict, writeValue, writeVerdict } from "../wire/data-value.ts";
 import { hex } from "../wire/bytes.ts";
-import type { Codec } from "./codec.ts";
+import type { ExpressionCodec } from "./codec.ts";
 
 /** Loads a constant into a register. A verdict is loaded into register 0, which ends the rule. */
 export interface ImmediateExpression {
@@ -14,7 +14,7 @@ export interface ImmediateExpression {
 /** Constants from linux/netfilter/nf_tables.h: enum nft_immediate_attributes. */
 const NFTA_IMMEDIATE = { DREG: 1, DATA: 2 } as const;
 
-export const IMMEDIATE_CODEC: Codec<ImmediateExpression> = {
+export const IMMEDIATE_CODEC: ExpressionCodec<ImmediateExpression> = {
   attributes: NFTA_IMMEDIATE,
   write(writer, immediate) {
     writer.attrU32be(NFTA_IMMEDIATE.DREG, immediate.dreg);
@@ -32,6 +32,6 @@ export const IMMEDIATE_CODEC: Codec<ImmediateExpression> = {
   key(immediate) {
     const { data, dreg } = immediate;
     if (data === undefined) return `immediate ${dreg} unknown`;
-    return `immediate ${dreg} ${data instanceof Uint8Array ? hex(data) : verdictText(data)}`;
+    return `immediate ${dreg} ${data instanceof Uint8Array ? hex(data) : formatNftVerdict(data)}`;
   },
 };

@@ -1,4 +1,4 @@
-import type { Codec } from "./codec.ts";
+import type { ExpressionCodec } from "./codec.ts";
 
 /** Matches while traffic is under the rate limit, or above the limit if `over` is set. */
 export interface LimitExpression {
@@ -17,7 +17,7 @@ const NFTA_LIMIT = { RATE: 1, UNIT: 2, BURST: 3, TYPE: 4, FLAGS: 5, PAD: 6 } as 
 const NFT_LIMIT_PKT_BYTES = 1;
 const NFT_LIMIT_F_INV = 1;
 
-export const LIMIT_CODEC: Codec<LimitExpression> = {
+export const LIMIT_CODEC: ExpressionCodec<LimitExpression> = {
   attributes: NFTA_LIMIT,
   write(writer, limit) {
     writer.attrU64be(NFTA_LIMIT.RATE, limit.rate);

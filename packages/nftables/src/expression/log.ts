@@ -1,4 +1,4 @@
-import type { Codec } from "./codec.ts";
+import type { ExpressionCodec } from "./codec.ts";
 
 /** Logs the packet to the kernel log or to an NFLOG group. */
 export interface LogExpression {
@@ -15,7 +15,7 @@ const NFTA_LOG = { GROUP: 1, PREFIX: 2, SNAPLEN: 3, LEVEL: 5 } as const;
 /** The kernel's default log level, LOGLEVEL_WARNING. */
 const DEFAULT_LEVEL = 4;
 
-export const LOG_CODEC: Codec<LogExpression> = {
+export const LOG_CODEC: ExpressionCodec<LogExpression> = {
   attributes: NFTA_LOG,
   write(writer, log) {
     if (log.prefix !== "") writer.attrString(NFTA_LOG.PREFIX, log.prefix);

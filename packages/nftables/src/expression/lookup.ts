@@ -1,5 +1,5 @@
 import { REG_VERDICT } from "../wire/register.ts";
-import type { Codec } from "./codec.ts";
+import type { ExpressionCodec } from "./codec.ts";
 
 /** Tests whether a register's value is in a set. For a verdict map, applies the verdict of the matching element. */
 export interface LookupExpression {
@@ -20,7 +20,7 @@ const NFTA_LOOKUP = { SET: 1, SREG: 2, DREG: 3, FLAGS: 5 } as const;
 const NFTA_LOOKUP_SET_ID = 4;
 const NFT_LOOKUP_F_INV = 1;
 
-export const LOOKUP_CODEC: Codec<LookupExpression> = {
+export const LOOKUP_CODEC: ExpressionCodec<LookupExpression> = {
   attributes: NFTA_LOOKUP,
   write(writer, lookup) {
     writer.attrString(NFTA_LOOKUP.SET, lookup.set);

@@ -1,4 +1,4 @@
-import type { Codec } from "./codec.ts";
+import type { ExpressionCodec } from "./codec.ts";
 
 /** Rewrites the connection's source address to an address of the outgoing interface. */
 export interface MasqExpression {
@@ -19,7 +19,7 @@ const PROTO_SPECIFIED = 2;
 export const NAT_IMPLIED: number = MAP_IPS | PROTO_SPECIFIED;
 export const NAT_FULLY_RANDOM = 0x10;
 
-export const MASQ_CODEC: Codec<MasqExpression> = {
+export const MASQ_CODEC: ExpressionCodec<MasqExpression> = {
   attributes: NFTA_MASQ,
   write(writer, masq) {
     const ports = masq.firstPortRegister !== 0;

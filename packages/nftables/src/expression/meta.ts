@@ -1,4 +1,4 @@
-import type { Codec } from "./codec.ts";
+import type { ExpressionCodec } from "./codec.ts";
 
 /** Loads packet metadata, such as the mark or interface name, into a register, or sets it from a register. */
 export interface MetaExpression {
@@ -24,7 +24,7 @@ export const META_KEY = {
 /** Constants from linux/netfilter/nf_tables.h: enum nft_meta_attributes. */
 const NFTA_META = { DREG: 1, KEY: 2, SREG: 3 } as const;
 
-export const META_CODEC: Codec<MetaExpression> = {
+export const META_CODEC: ExpressionCodec<MetaExpression> = {
   attributes: NFTA_META,
   write(writer, meta) {
     writer.attrU32be(NFTA_META.KEY, meta.key);

@@ -1,5 +1,5 @@
 import { FAMILY_NUMBER } from "../wire/message-type.ts";
-import type { Codec } from "./codec.ts";
+import type { ExpressionCodec } from "./codec.ts";
 import { NAT_IMPLIED } from "./masq.ts";
 
 /** Applies SNAT or DNAT, using addresses and ports held in registers. */
@@ -21,7 +21,7 @@ export interface NatExpression {
 const NFTA_NAT = { TYPE: 1, FAMILY: 2, ADDR_MIN: 3, ADDR_MAX: 4, PROTO_MIN: 5, PROTO_MAX: 6, FLAGS: 7 } as const;
 const NFT_NAT_DNAT = 1;
 
-export const NAT_CODEC: Codec<NatExpression> = {
+export const NAT_CODEC: ExpressionCodec<NatExpression> = {
   attributes: NFTA_NAT,
   write(writer, nat) {
     writer.attrU32be(NFTA_NAT.TYPE, nat.type === "dnat" ? NFT_NAT_DNAT : 0);

@@ -1,11 +1,11 @@
-import type { Codec } from "./codec.ts";
+import type { ExpressionCodec } from "./codec.ts";
 
 /** Disables connection tracking for the packet. */
 export interface NotrackExpression {
   readonly name: "notrack";
 }
 
-export const NOTRACK_CODEC: Codec<NotrackExpression> = {
+export const NOTRACK_CODEC: ExpressionCodec<NotrackExpression> = {
   attributes: {},
   write() {},
   read: () => ({ name: "notrack" }),

@@ -1,4 +1,4 @@
-import type { Codec } from "./codec.ts";
+import type { ExpressionCodec } from "./codec.ts";
 
 /** Copies packet header bytes into a register, or from a register into the packet. */
 export interface PayloadExpression {
@@ -28,7 +28,7 @@ const NFTA_PAYLOAD = {
 } as const;
 const NFT_PAYLOAD_CSUM_INET = 1;
 
-export const PAYLOAD_CODEC: Codec<PayloadExpression> = {
+export const PAYLOAD_CODEC: ExpressionCodec<PayloadExpression> = {
   attributes: NFTA_PAYLOAD,
   write(writer, payload) {
     const load = payload.direction === "load";

@@ -1,6 +1,6 @@
 import { readValue, writeValue } from "../wire/data-value.ts";
 import { hex } from "../wire/bytes.ts";
-import type { Codec } from "./codec.ts";
+import type { ExpressionCodec } from "./codec.ts";
 
 /** Matches if the register's value is inside (`eq`) or outside (`neq`) an inclusive range. */
 export interface RangeExpression {
@@ -15,7 +15,7 @@ export interface RangeExpression {
 const NFTA_RANGE = { SREG: 1, OP: 2, FROM: 3, TO: 4 } as const;
 const NFT_RANGE_NEQ = 1;
 
-export const RANGE_CODEC: Codec<RangeExpression> = {
+export const RANGE_CODEC: ExpressionCodec<RangeExpression> = {
   attributes: NFTA_RANGE,
   write(writer, range) {
     writer.attrU32be(NFTA_RANGE.SREG, range.sreg);

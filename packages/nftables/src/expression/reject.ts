@@ -1,4 +1,4 @@
-import type { Codec } from "./codec.ts";
+import type { ExpressionCodec } from "./codec.ts";
 
 /** Drops the packet and replies with an ICMP error or a TCP reset. */
 export interface RejectExpression {
@@ -15,7 +15,7 @@ const TYPES: readonly RejectType[] = ["icmp", "tcp-reset", "icmpx"];
 /** Constants from linux/netfilter/nf_tables.h: enum nft_reject_attributes. */
 const NFTA_REJECT = { TYPE: 1, CODE: 2 } as const;
 
-export const REJECT_CODEC: Codec<RejectExpression> = {
+export const REJECT_CODEC: ExpressionCodec<RejectExpression> = {
   attributes: NFTA_REJECT,
   write(writer, reject) {
     writer.attrU32be(NFTA_REJECT.TYPE, TYPES.indexOf(reject.type));

@@ -1,7 +1,7 @@
 import { unreachable } from "@bulrush/base";
 import type { RuleState, TableFamily } from "../state.ts";
 import type { NumberRange, Statement } from "../statement.ts";
-import { verdictText } from "../wire/data-value.ts";
+import { formatNftVerdict } from "../wire/data-value.ts";
 import { hex32, quoted } from "./format-literal.ts";
 import { formatMatch, formatOperand } from "./format-match.ts";
 
@@ -26,7 +26,7 @@ function formatStatement(statement: Statement, family: TableFamily): string {
     case "counter":
       return "counter";
     case "verdict":
-      return verdictText(statement.verdict);
+      return formatNftVerdict(statement.verdict);
     case "vmap":
       return `${formatOperand(statement.key)} vmap @${statement.map}`;
     case "update-set": {

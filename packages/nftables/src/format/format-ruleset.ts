@@ -2,7 +2,7 @@ import { encodeKey, keyShape } from "../element/key-shape.ts";
 import { parseInterval } from "../element/interval.ts";
 import { setKeyShape } from "../element/set-elements.ts";
 import type { BaseChain, ChainState, KeyField, SetState, TableFamily, TableState, VerdictMapState } from "../state.ts";
-import { verdictText } from "../wire/data-value.ts";
+import { formatNftVerdict } from "../wire/data-value.ts";
 import { quoted } from "./format-literal.ts";
 import { formatRule } from "./format-rule.ts";
 
@@ -43,7 +43,7 @@ function formatMap(map: VerdictMapState): string {
   const sorted = [...map.elements]
     .map(([text, verdict]) => ({ text, verdict, key: encodeKey(shape, text) }))
     .sort((a, b) => Buffer.compare(a.key, b.key))
-    .map(({ text, verdict }) => `${formatElement([map.key], text)} : ${verdictText(verdict)}`);
+    .map(({ text, verdict }) => `${formatElement([map.key], text)} : ${formatNftVerdict(verdict)}`);
   if (sorted.length > 0) lines.push(`elements = { ${sorted.join(",\n\t\t\t     ")} }`);
   return block(`map ${map.name}`, lines);
 }

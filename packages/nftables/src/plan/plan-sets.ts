@@ -2,7 +2,7 @@ import type { MapShape, SetShape } from "../operation.ts";
 import type { MapReadback, SetReadback, TableReadback } from "../readback.ts";
 import type { SetState, TableState, VerdictMapState } from "../state.ts";
 import type { Verdict } from "../statement.ts";
-import { verdictText } from "../wire/data-value.ts";
+import { formatNftVerdict } from "../wire/data-value.ts";
 
 /** The changes to apply to one desired set. */
 interface SetPlan<Shape = SetShape, Element = string> {
@@ -81,7 +81,7 @@ function planMap(desired: VerdictMapState, current: VerdictMapState | MapReadbac
   for (const [key, verdict] of desired.elements) {
     const existing = current.elements.get(key);
     if (existing === verdict) continue;
-    if (existing !== undefined && verdictText(verdict) === verdictText(existing)) continue;
+    if (existing !== undefined && formatNftVerdict(verdict) === formatNftVerdict(existing)) continue;
     // The kernel cannot update a verdict in place, so delete the existing element first.
     if (existing !== undefined) removed.push(key);
     added.push([key, verdict]);

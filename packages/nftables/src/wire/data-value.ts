@@ -56,6 +56,6 @@ function readVerdict(attributes: AttributeReader): Verdict | undefined {
 }
 
 /** Formats a verdict in nft syntax. */
-export function verdictText(verdict: Verdict): string {
+export function formatNftVerdict(verdict: Verdict): string {
   return verdict.kind === "jump" || verdict.kind === "goto" ? `${verdict.kind} ${verdict.chain}` : verdict.kind;
 }

@@ -17,7 +17,7 @@ export interface Observer {
 }
 
 /** A labeled metric, with one child series per combination of label values. Cache the child on hot paths. */
-export interface Family<Child, Label extends string> {
+export interface MetricFamily<Child, Label extends string> {
   /** Returns the series with these label values, creating it if needed. All labels are required. */
   with(labels: Readonly<Record<Label, string>>): Child;
 }
@@ -48,21 +48,21 @@ export type Sample<Label extends string> = readonly [labels: Readonly<Record<Lab
  */
 export interface Metrics {
   counter(options: MetricOptions): Counter;
-  counterFamily<L extends string>(options: LabeledOptions<L>): Family<Counter, L>;
+  counterFamily<L extends string>(options: LabeledOptions<L>): MetricFamily<Counter, L>;
   /** Registers a counter that calls `read` on each scrape. `read` must be fast, never decrease and never throw. */
   counterFrom(options: MetricOptions, read: () => number): void;
   gauge(options: MetricOptions): Gauge;
   /** Registers a gauge that calls `read` on each scrape. `read` must be fast and never throw. */
   gaugeFrom(options: MetricOptions, read: () => number): void;
-  gaugeFamily<L extends string>(options: LabeledOptions<L>): Family<Gauge, L>;
+  gaugeFamily<L extends string>(options: LabeledOptions<L>): MetricFamily<Gauge, L>;
   /** Registers a labeled counter whose series are all returned by `read` on each scrape. */
   counterFamilyFrom<L extends string>(options: LabeledOptions<L>, read: () => Iterable<Sample<L>>): void;
   gaugeFamilyFrom<L extends string>(options: LabeledOptions<L>, read: () => Iterable<Sample<L>>): void;
   /** Registers a summary with the quantiles 0.5, 0.9 and 0.99 over the last 10 minutes. */
   summary(options: MetricOptions): Observer;
-  summaryFamily<L extends string>(options: LabeledOptions<L>): Family<Observer, L>;
+  summaryFamily<L extends string>(options: LabeledOptions<L>): MetricFamily<Observer, L>;
   /** Registers a labeled histogram whose buckets accumulate from process start. */
-  histogramFamily<L extends string>(options: LabeledOptions<L> & BucketOptions): Family<Observer, L>;
+  histogramFamily<L extends string>(options: LabeledOptions<L> & BucketOptions): MetricFamily<Observer, L>;
   /** Returns all metrics in the Prometheus text format. */
   text(): Promise<string>;
 }

@@ -6,7 +6,7 @@ import {
   Summary as PromSummary,
 } from "prom-client";
 import { assert } from "@bulrush/base";
-import type { Family, LabeledOptions, MetricOptions, Metrics, Sample } from "./metrics.ts";
+import type { MetricFamily, LabeledOptions, MetricOptions, Metrics, Sample } from "./metrics.ts";
 
 /** Summaries compute quantiles over a sliding 10-minute window that advances every 2 minutes. */
 const SUMMARY = { percentiles: [0.5, 0.9, 0.99], maxAgeSeconds: 600, ageBuckets: 5, pruneAgedBuckets: false };
@@ -58,6 +58,6 @@ export function createMetrics(): Metrics {
 
 function family<Child, L extends string>(metric: {
   labels(values: Partial<Record<L, string>>): Child;
-}): Family<Child, L> {
+}): MetricFamily<Child, L> {
   return { with: (labels) => metric.labels(labels) };
 }

@@ -11,13 +11,13 @@ const BYTES_PER_STEP = 1024 * 1024;
  * Handles the admin API's compare request: lists the submitted keys whose values differ from Typha's.
  *
  * @param nowMs The Unix time that decides whether an unconfirmed change still applies.
- * @param heldPaths The keys that count as differing whatever their value, because a newer update is held.
+ * @param throttledPaths The keys that count as differing whatever their value, because a newer update is throttled.
  */
 export async function compareWith(
   cache: SnapshotCache,
   { kvs }: CompareRequest,
   nowMs = Infinity,
-  heldPaths: ReadonlySet<string> = new Set(),
+  throttledPaths: ReadonlySet<string> = new Set(),
 ): Promise<CompareResponse> {
   const { snapshot, sequence, status } = cache.head;
   const differing: string[] = [];
@@ -25,7 +25,7 @@ export async function compareWith(
   for (const kv of kvs) {
     const stored = snapshot.get(kv.path);
     const isCurrent =
-      !heldPaths.has(kv.path) && formsOf(kv.path, stored?.value, nowMs).some((value) => matches(kv, value));
+      !throttledPaths.has(kv.path) && formsOf(kv.path, stored?.value, nowMs).some((value) => matches(kv, value));
     if (!isCurrent) differing.push(kv.path);
     // The time depends on the stored value, and a small request can name a large one thousands of times.
     bytes += stored?.bytes ?? 0;

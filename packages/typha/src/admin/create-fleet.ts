@@ -15,7 +15,7 @@ import { syncTlsSettings } from "../config/load-typha-config.ts";
 import type { TyphaConfig } from "../config/typha-table.ts";
 import { certificateViews } from "../fleet/certificates.ts";
 import { Fleet } from "../fleet/fleet.ts";
-import type { History, Sample } from "../fleet/history.ts";
+import type { History, LoadSample } from "../fleet/history.ts";
 import type { Pipeline } from "../pipeline/pipeline.ts";
 import type { TyphaService } from "../rebalance/typha-service.ts";
 import { resolvePeers, type TyphaReplica } from "../rebalance/typha-endpoints.ts";
@@ -39,7 +39,7 @@ export interface FleetParts {
   readonly local: PeerViews & { readonly rollout: (request: RolloutRequest) => Rollout };
   readonly fleet: Fleet;
   /** Returns the current load, and the latency since the previous call. */
-  readonly measure: () => Omit<Sample, "at">;
+  readonly measure: () => Omit<LoadSample, "at">;
 }
 
 /** Connects the fleet views to this replica's components. */

@@ -46,7 +46,7 @@ export function adminViews(components: Components): AdminViews {
     }),
     compare(request) {
       const pipeline = pipelines.find(({ type }) => type === request.syncer);
-      return pipeline && compareWith(pipeline.cache, request, clock.nowMs(), pipeline.heldPaths());
+      return pipeline && compareWith(pipeline.cache, request, clock.nowMs(), pipeline.throttledPaths());
     },
   };
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "@bulrush/base";
-import { KeyTracker, passThrough, toItem } from "@bulrush/convert";
+import { KeyTracker, passThroughConverter, toItem } from "@bulrush/convert";
 import type { Resource, Update } from "@bulrush/model";
 import { ServiceAddresses } from "./service-addresses.ts";
 
@@ -171,7 +171,7 @@ function outcomeOf(updates: readonly Update[]) {
 for (const [title, resources, advertised, refused = []] of cases)
   test(title, () => {
     const updates = resources.flatMap(
-      (each) => new KeyTracker(passThrough).set(must(toItem(each), "an item"), "1").updates,
+      (each) => new KeyTracker(passThroughConverter).set(must(toItem(each), "an item"), "1").updates,
     );
     for (const [index, last] of updates.entries()) {
       const others = updates.toSpliced(index, 1);

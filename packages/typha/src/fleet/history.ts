@@ -1,7 +1,7 @@
 import { type CancelTimer, type Clock, printable } from "@bulrush/base";
 import type { BalanceEvent, ReplicaReport } from "@bulrush/proto/admin";
 
-export type Sample = ReplicaReport["history"][number];
+export type LoadSample = ReplicaReport["history"][number];
 
 const SAMPLE_INTERVAL_MS = 5000;
 /** Half an hour of samples. */
@@ -12,7 +12,7 @@ const MAX_EVENTS = 100;
 /** A replica's recent load samples, limit changes and shed connections, each oldest first. */
 export class History {
   readonly #clock: Clock;
-  readonly #samples: Sample[] = [];
+  readonly #samples: LoadSample[] = [];
   readonly #events: BalanceEvent[] = [];
   #cancel: CancelTimer | undefined;
 
@@ -21,7 +21,7 @@ export class History {
   }
 
   /** Calls `measure` now and every five seconds until `stop`. */
-  start(measure: () => Omit<Sample, "at">): void {
+  start(measure: () => Omit<LoadSample, "at">): void {
     this.#samples.push({ at: this.#now(), ...measure() });
     if (this.#samples.length > MAX_SAMPLES) this.#samples.shift();
     this.#cancel = this.#clock.after(SAMPLE_INTERVAL_MS, () => this.start(measure));

@@ -7,7 +7,7 @@ const MIN_SHARE = 0.05;
 /**
  * How long complete counts must stay lower before the multiplier follows, so that a restart of agents cannot lower it.
  */
-const HOLD_MS = 600_000;
+const STABLE_MS = 600_000;
 
 type Load = Pick<ServerLoad, "nodeTypes" | "syncerTypes">;
 
@@ -41,7 +41,7 @@ export class StreamTypes {
     const counted = this.#counted;
     if (counted !== undefined && isComplete && seen > 0 && seen < counted) {
       this.#lower = { sinceMs: this.#lower?.sinceMs ?? nowMs, highest: Math.max(seen, this.#lower?.highest ?? 0) };
-      if (nowMs - this.#lower.sinceMs >= HOLD_MS) {
+      if (nowMs - this.#lower.sinceMs >= STABLE_MS) {
         this.#counted = this.#lower.highest;
         this.#lower = undefined;
       }

@@ -3,13 +3,13 @@ import { type TestContext, test } from "node:test";
 import { silentLogger } from "@bulrush/runtime";
 import { ManualClock } from "@bulrush/testkit";
 import type { ScaleTarget } from "./scale-target.ts";
-import { type Demand, Scaler } from "./scaler.ts";
+import { type ReplicaDemand, Scaler } from "./scaler.ts";
 
 /** Runs three scalers on one Deployment. `after` changes the demand, lets time pass, and returns the replica count. */
 function start(t: TestContext, replicas: number) {
   const clock = new ManualClock();
   const cluster = { replicas, usable: 1000, writes: 0, counts: 0, isForbidden: false };
-  let demand: Demand = { nodes: 600, syncerTypes: 1, upper: 10_000, isCurrent: true };
+  let demand: ReplicaDemand = { nodes: 600, syncerTypes: 1, upper: 10_000, isCurrent: true };
   const target: ScaleTarget = {
     read: () =>
       cluster.isForbidden
@@ -28,7 +28,7 @@ function start(t: TestContext, replicas: number) {
   };
   const scalers = [1, 2, 3].map(() => new Scaler({ clock, logger: silentLogger, target, demand: () => demand }));
   for (const scaler of scalers) void scaler.run(t.signal);
-  async function after(seconds: number, change: Partial<Demand> = {}): Promise<number> {
+  async function after(seconds: number, change: Partial<ReplicaDemand> = {}): Promise<number> {
     demand = { ...demand, ...change };
     for (let elapsed = 0; elapsed < seconds; elapsed += 5) await clock.advance(5000);
     return cluster.replicas;

@@ -16,7 +16,7 @@ const SCALE_DOWN_DELAY_MS = 300_000;
 const RECOUNT_MS_PER_NODE = 60;
 
 /** What a replica knows about the load. */
-export interface Demand {
+export interface ReplicaDemand {
   readonly nodes: number;
   /** Connections per node. Undefined until they have been counted. */
   readonly syncerTypes: number | undefined;
@@ -31,7 +31,7 @@ interface ScalerOptions {
   readonly logger: Logger;
   readonly target: ScaleTarget;
   /** Returns undefined until the nodes have been counted. */
-  readonly demand: () => Demand | undefined;
+  readonly demand: () => ReplicaDemand | undefined;
 }
 
 export class Scaler {
@@ -69,7 +69,7 @@ export class Scaler {
     }
   }
 
-  async #reconcile({ nodes, syncerTypes, upper, isCurrent }: Demand): Promise<void> {
+  async #reconcile({ nodes, syncerTypes, upper, isCurrent }: ReplicaDemand): Promise<void> {
     const { target, logger } = this.#options;
     const scale = await target.read();
     const previous = scale.replicas;

@@ -3,7 +3,7 @@ import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { Backoff, type CancelTimer, messageOf } from "@bulrush/base";
 import { HandshakeLimiter } from "./handshake-limiter.ts";
 import { type HandshakeTimer, startHandshakeTimer } from "./handshake-timer.ts";
-import { peerName } from "./peer-name.ts";
+import { remoteAddressOf } from "./peer-name.ts";
 import { ReplicaConnections } from "./replica-connections.ts";
 import { SyncEndpoint, type SyncEndpointOptions } from "./sync-endpoint.ts";
 import { expiryProblem, type TlsMaterial } from "./tls-material.ts";
@@ -119,7 +119,7 @@ export class SyncListener {
 
   /** Stops accepting connections on the sync port. The connections of clients stay open. */
   close(): void {
-    this.#release();
+    this.#stopListening();
     this.#endpoint?.certificates?.close();
     this.#state = { name: "closed", problem: "Closed" };
   }
@@ -140,7 +140,7 @@ export class SyncListener {
     });
   }
 
-  #release(): void {
+  #stopListening(): void {
     // Other replicas must notice that clients cannot connect.
     this.#replicas.closeAll();
     if (this.#state.name === "open") this.#state.server.close();
@@ -152,7 +152,7 @@ export class SyncListener {
     const retryInMs = Math.round(this.#backoff.nextMs());
     metrics.acceptErrors.inc();
     logger.error("Cannot accept sync clients", { error, retryInMs });
-    this.#release();
+    this.#stopListening();
     this.#state = {
       name: "backoff",
       problem: `Cannot accept sync clients: ${messageOf(error)}`,
@@ -167,7 +167,7 @@ export class SyncListener {
       return;
     }
     const { metrics, clock, log, handshakeTimeoutMs: timeoutMs } = this.#options;
-    const peer = peerName(socket);
+    const peer = remoteAddressOf(socket);
     metrics.accepted.inc();
     // Socket errors can be ignored, because a close event follows every error.
     socket.on("error", () => {});

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { peerName } from "./peer-name.ts";
+import { remoteAddressOf } from "./peer-name.ts";
 
 const NAMES: readonly [address: string | undefined, name: string][] = [
   ["10.0.0.7", "10.0.0.7:4000"],
@@ -11,6 +11,6 @@ const NAMES: readonly [address: string | undefined, name: string][] = [
 
 for (const [remoteAddress, name] of NAMES) {
   test(`peerName() shows ${String(remoteAddress)} as ${name}`, () => {
-    assert.equal(peerName({ remoteAddress, remotePort: 4000 }), name);
+    assert.equal(remoteAddressOf({ remoteAddress, remotePort: 4000 }), name);
   });
 }

@@ -1,5 +1,5 @@
 import { SYNCER_TYPES, type SyncerType } from "@bulrush/proto";
-import type { Family, Gauge, Metrics, Observer } from "@bulrush/runtime";
+import type { MetricFamily, Gauge, Metrics, Observer } from "@bulrush/runtime";
 
 export type ServerMetrics = ReturnType<typeof createServerMetrics>;
 
@@ -48,7 +48,7 @@ export function createServerMetrics(metrics: Metrics) {
 // oxlint-disable-next-line bulrush/declared-return-type -- StreamMetrics is derived from the result.
 function createStreamFamilies(metrics: Metrics) {
   const labels = ["syncer"] as const;
-  const summary = (name: string, help: string): Family<Observer, "syncer"> =>
+  const summary = (name: string, help: string): MetricFamily<Observer, "syncer"> =>
     metrics.summaryFamily({ name, help, labels });
   return {
     started: metrics.counterFamily({ name: "bulrush_typha_streams_started", help: "Streams started", labels }),

@@ -24,7 +24,7 @@ import {
 import type { Logger } from "@bulrush/runtime";
 import { type CertificateExpiry, clientCertificateExpiry, clientCertificateProblem } from "./client-identity.ts";
 import type { RateLimitedLog } from "./rate-limited-log.ts";
-import { peerName } from "./peer-name.ts";
+import { remoteAddressOf } from "./peer-name.ts";
 import type { ServerMetrics } from "./server-metrics.ts";
 import { readTlsMaterial, serverContextOptions, type SyncTlsSettings } from "./tls-material.ts";
 import { TlsReloader } from "./tls-reloader.ts";
@@ -120,7 +120,7 @@ export class SyncEndpoint {
     if (options.tls === undefined) {
       this.#server = createServer({ maxHeaderSize: MAX_HEAD_BYTES });
       this.#server.on("connection", (socket) => {
-        this.#track(socket, { name: peerName(socket), refusal: undefined, isReplica: true });
+        this.#track(socket, { name: remoteAddressOf(socket), refusal: undefined, isReplica: true });
         socket.resume();
       });
     } else [this.#server, this.certificates] = this.#createHttpsServer(options.tls);
@@ -165,7 +165,7 @@ export class SyncEndpoint {
     // A TLS error does not include the offending bytes, so look for a Calico client without TLS first.
     socket.once("data", (head: Buffer) => {
       if (isCalicoProtocol(head)) {
-        this.#reportCalicoClient(peerName(socket));
+        this.#reportCalicoClient(remoteAddressOf(socket));
         socket.destroy();
         return;
       }
@@ -217,7 +217,7 @@ export class SyncEndpoint {
     server.prependListener("secureConnection", (socket) => {
       const { replicaRule } = certificates.material;
       this.#track(socket, {
-        name: peerName(socket),
+        name: remoteAddressOf(socket),
         certificate: clientCertificateExpiry(socket),
         refusal: clientCertificateProblem(socket, settings.clientRule),
         isReplica: replicaRule !== undefined && clientCertificateProblem(socket, replicaRule) === undefined,
@@ -324,7 +324,7 @@ export class SyncEndpoint {
     const { logger, log, metrics } = this.#options;
     // After a failed TLS handshake, only the underlying TCP socket has the client's address. Node.js has no public
     // accessor for that socket.
-    const peer = peerName(socket._parent ?? socket);
+    const peer = remoteAddressOf(socket._parent ?? socket);
     socket.destroy();
     // Log a connection reset only at debug level, because TCP health checks disconnect without sending anything.
     if (hasCode(error, "ECONNRESET")) logger.debug("Peer disconnected during the TLS handshake", { peer });

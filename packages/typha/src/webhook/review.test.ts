@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BudgetLedger, convertResources, DEFAULT_BUDGET } from "@bulrush/convert";
 import { applyDefaults, type Resource } from "@bulrush/model";
-import type { Decision } from "@bulrush/control-plane";
+import type { AdmissionDecision } from "@bulrush/control-plane";
 import { parseReview } from "@bulrush/control-plane/admission";
 import { review } from "./review.ts";
 import { decisionOf } from "./webhook-server.ts";
@@ -20,7 +20,7 @@ function admit(
   written: Resource | null,
   oldObject: Resource | null = null,
   ledger = new BudgetLedger(BUDGET),
-): Decision {
+): AdmissionDecision {
   const request = parseReview(Buffer.from(JSON.stringify({ request: { uid: "1", object: written, oldObject } })));
   return decisionOf(review(request ?? assert.fail(), { nowMs: NOW_MS, budget: BUDGET }), ledger);
 }

@@ -3,7 +3,7 @@ import { tryParseJson } from "@bulrush/base";
 import {
   type Budget,
   checkRollback,
-  type Demand,
+  type BudgetDemand,
   demandOf,
   LAST_APPLIED,
   type Problem,
@@ -47,7 +47,7 @@ export interface Findings {
   readonly errors: readonly string[];
   readonly warnings: readonly string[];
   /** A valid object's demand on its namespace's budget. */
-  readonly demand: Demand | undefined;
+  readonly demand: BudgetDemand | undefined;
   /** The Calico API group that must be in use for the write to have its intended effect. */
   readonly requiredGroup: CalicoGroupVersion | undefined;
   /** Set if the request deletes an object to which `deletionRisk` may apply. */
@@ -103,7 +103,7 @@ function requiredGroupOf({ object, oldObject }: AdmissionRequest): CalicoGroupVe
 function findProblems(
   request: AdmissionRequest,
   { nowMs, budget }: ReviewInput,
-): { readonly problems: readonly Problem[]; readonly demand?: Demand | undefined } {
+): { readonly problems: readonly Problem[]; readonly demand?: BudgetDemand | undefined } {
   const { object, oldObject } = request;
   const ofManager = reviewRestore(request, resourceOf, nowMs);
   if (ofManager) return { problems: ofManager };

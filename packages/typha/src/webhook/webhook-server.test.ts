@@ -8,7 +8,7 @@ import { json } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { convertResources, DEFAULT_BUDGET } from "@bulrush/convert";
 import { applyDefaults, type Resource } from "@bulrush/model";
-import type { Decision } from "@bulrush/control-plane";
+import type { AdmissionDecision } from "@bulrush/control-plane";
 import { createMetrics, silentLogger } from "@bulrush/runtime";
 import { CertificateAuthority, ManualClock, tempDirectory } from "@bulrush/testkit";
 import { loadTyphaConfig } from "../config/load-typha-config.ts";
@@ -54,7 +54,7 @@ async function start(t: TestContext) {
     request({ host: "127.0.0.1", port, path, method: "POST", ca, agent: false }).on("error", () => {});
   const answerTo = async (sent: ClientRequest) => {
     const [response] = (await once(sent, "response")) as [IncomingMessage];
-    return { code: response.statusCode, ...((await json(response)) as { response?: Decision }).response };
+    return { code: response.statusCode, ...((await json(response)) as { response?: AdmissionDecision }).response };
   };
   const post = (path: string, body: string) => answerTo(open(path).end(body));
   return { tokenFile, clock, open, answerTo, post };

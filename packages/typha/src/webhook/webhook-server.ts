@@ -1,7 +1,7 @@
 import { messageOf } from "@bulrush/base";
 import { type Budget, BudgetLedger } from "@bulrush/convert";
 import { notEnforcedMessage } from "@bulrush/datastore/api-group";
-import { type Decision, httpError, type Review, serveWebhook, statusOf } from "@bulrush/control-plane";
+import { type AdmissionDecision, httpError, type Review, serveWebhook, httpStatusOf } from "@bulrush/control-plane";
 import type { DaemonRuntime, HttpServerHandle } from "@bulrush/runtime";
 import type { TyphaConfig } from "../config/typha-table.ts";
 import type { DatastoreConnection } from "../pipeline/datastore-connection.ts";
@@ -43,7 +43,7 @@ export function serveRefusals(options: RefusalOptions): HttpServerHandle {
     return refusal === undefined ? findings : { ...findings, errors: [...findings.errors, refusal] };
   }
 
-  async function decide(review: Review): Promise<Decision> {
+  async function decide(review: Review): Promise<AdmissionDecision> {
     try {
       const validated = await review.run<Findings>({ nowMs: clock.nowMs(), budget } satisfies ReviewInput);
       const inGroup = await checkGroup(validated, review);
@@ -53,7 +53,7 @@ export function serveRefusals(options: RefusalOptions): HttpServerHandle {
       count(decision.allowed ? "allowed" : "denied");
       return decision;
     } catch (error) {
-      if (statusOf(error) === 400) throw error;
+      if (httpStatusOf(error) === 400) throw error;
       count("overload");
       return refuseUnchecked(review, error);
     }
@@ -72,7 +72,10 @@ export function serveRefusals(options: RefusalOptions): HttpServerHandle {
 }
 
 /** Adds the effect on the namespace's budget to the findings. */
-export function decisionOf({ uid, demand, ...found }: Findings, ledger: Pick<BudgetLedger, "review">): Decision {
+export function decisionOf(
+  { uid, demand, ...found }: Findings,
+  ledger: Pick<BudgetLedger, "review">,
+): AdmissionDecision {
   const errors = [...found.errors];
   const warnings = [...found.warnings];
   const budgetIssues = demand ? ledger.review(demand) : [];
@@ -88,13 +91,13 @@ export function decisionOf({ uid, demand, ...found }: Findings, ledger: Pick<Bud
  * Refuses an object that was not checked, or else its author could pad it, or flood its namespace, to get it admitted.
  * If another tenant may be the cause, it throws instead. The API server then admits the object, so no tenant can block another.
  */
-function refuseUnchecked(review: Review, error: unknown): Decision {
+function refuseUnchecked(review: Review, error: unknown): AdmissionDecision {
   const isLate = review.signal.aborted;
   if (!review.isAuthenticated) throw httpError(503, messageOf(error));
   const mayBeDelayedByOthers = isLate && (review.namespace === "" || !review.isRunning());
   if (mayBeDelayedByOthers) throw httpError(503, messageOf(error));
   const message = `Typha could not check this object: ${messageOf(error)}. Make it smaller, or write fewer objects at once`;
   // Kubernetes clients retry this status by themselves.
-  const retry = (isLate || statusOf(error) === 429) && { code: 429, details: { retryAfterSeconds: 1 } };
+  const retry = (isLate || httpStatusOf(error) === 429) && { code: 429, details: { retryAfterSeconds: 1 } };
   return { allowed: false, status: { code: 413, message, ...retry }, warnings: [] };
 }

@@ -47,7 +47,7 @@ export function findHostEndpoint(
   const byFlowAddress =
     end?.host !== undefined && end.address !== undefined ? withAddress(candidates, [formatAddress(end.address)]) : [];
   if (byFlowAddress.length === 1) return byFlowAddress[0];
-  const byNodeAddress = withAddress(candidates, nodeAddresses(state, host));
+  const byNodeAddress = withAddress(candidates, primaryNodeAddresses(state, host));
   const wildcard = candidates.find(isWildcard);
   const chosen = byFlowAddress[0] ?? byNodeAddress[0] ?? wildcard ?? candidates[0];
   if (chosen === undefined || candidates.length === 1) return chosen;
@@ -82,12 +82,12 @@ export function isNodeAddress(state: Pick<DataplaneState, "hostMetadata">, addre
 
 function nodeWithAddress(state: Pick<DataplaneState, "hostMetadata">, address: string): string | undefined {
   for (const [name, node] of state.hostMetadata)
-    if (nodeAddresses(state, name).has(address) || node.other_addrs?.includes(address)) return name;
+    if (primaryNodeAddresses(state, name).has(address) || node.other_addrs?.includes(address)) return name;
   return undefined;
 }
 
 /** Returns the primary addresses of a node in canonical form, IPv4 first. */
-export function nodeAddresses(state: Pick<DataplaneState, "hostMetadata">, host: string): ReadonlySet<string> {
+export function primaryNodeAddresses(state: Pick<DataplaneState, "hostMetadata">, host: string): ReadonlySet<string> {
   const node = state.hostMetadata.get(host);
   if (node === undefined) return new Set();
   return cachedAddresses(node, [node.ipv4_addr.split("/")[0], node.ipv6_addr.split("/")[0]]);
@@ -101,7 +101,7 @@ export function addressOfHost(
   family: 4 | 6,
 ): Address | undefined {
   const endpoint = id === undefined ? undefined : state.hostEndpoints.get(id);
-  const texts = [...(endpoint === undefined ? [] : expectedAddresses(endpoint)), ...nodeAddresses(state, host)];
+  const texts = [...(endpoint === undefined ? [] : expectedAddresses(endpoint)), ...primaryNodeAddresses(state, host)];
   if (id === undefined)
     for (const candidate of hostEndpointsOf(state, host)) pushAll(texts, expectedAddresses(candidate.endpoint));
   return texts.map(parseAddress).find((address) => address?.family === family);

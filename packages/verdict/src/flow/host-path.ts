@@ -16,7 +16,7 @@ import type { MatchContext, RuleContext } from "./match-rule.ts";
 import { failsafeReason } from "./failsafe.ts";
 import { type Hop, hopsOf, type NodeLookup } from "./hops.ts";
 import { type ResolvedFlow, resolveFlow } from "./packet.ts";
-import { type TunnelState, tunnelExemption } from "./tunnel-verdict.ts";
+import { type TunnelInputs, tunnelExemption } from "./tunnel-verdict.ts";
 import { evaluateWhatIfs, type WhatIfDetails } from "./what-if.ts";
 
 export interface HostPath {
@@ -143,7 +143,7 @@ function addressText({ packet }: Hop): string {
  * The "normal" stage always has a verdict, even without policies.
  */
 export function evaluateStage(
-  flowContext: RuleContext & { readonly state: TunnelState },
+  flowContext: RuleContext & { readonly state: TunnelInputs },
   hop: Hop,
   { id, endpoint }: HostEndpointMatch,
   direction: Direction,

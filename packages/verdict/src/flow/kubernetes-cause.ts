@@ -2,7 +2,7 @@ import { formatList } from "@bulrush/base";
 import { type Direction, NAMESPACE_PROFILE_PREFIX, ruleCounts } from "@bulrush/model";
 import type { TierInfo } from "@bulrush/proto";
 import { type ExplainStep, ruleListOf, type SideVerdict } from "./flow.ts";
-import type { PolicyState } from "./match-rule.ts";
+import type { EvaluatedRules } from "./match-rule.ts";
 
 type RuleId = Pick<ExplainStep, "policy" | "rule">;
 
@@ -19,7 +19,7 @@ export function policyName(id: string): string {
 }
 
 /** Returns the zero-based position in the manifest of a converted rule, or null if the step is not a rule. */
-export function ruleIndex(state: PolicyState, direction: Direction, { policy, rule }: RuleId): number | null {
+export function ruleIndex(state: EvaluatedRules, direction: Direction, { policy, rule }: RuleId): number | null {
   if (rule === null) return null;
   let end = 0;
   return (
@@ -28,7 +28,7 @@ export function ruleIndex(state: PolicyState, direction: Direction, { policy, ru
 }
 
 /** Names a rule of a Kubernetes policy, counting from 1: `ingress rule 2 ("name") of ClusterNetworkPolicy p`. */
-export function ruleName(state: PolicyState, direction: Direction, id: RuleId): string {
+export function ruleName(state: EvaluatedRules, direction: Direction, id: RuleId): string {
   const rules = state.policies.get(id.policy)?.policy[ruleListOf(direction)];
   const name = rules?.[id.rule ?? 0]?.metadata?.annotations.get("name");
   const number = (ruleIndex(state, direction, id) ?? 0) + 1;
@@ -42,7 +42,7 @@ export function ruleName(state: PolicyState, direction: Direction, id: RuleId): 
  * @param enforced Returns the IDs of a tier's policies that apply to the pod.
  */
 export function kubernetesCause(
-  state: PolicyState,
+  state: EvaluatedRules,
   {
     pod,
     direction,

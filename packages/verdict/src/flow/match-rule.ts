@@ -22,7 +22,7 @@ export type RuleResult =
   | { readonly outcome: "not-matched" | "omitted"; readonly why: string };
 
 /** The rules and IP sets that an evaluation reads. A `DataplaneState` is one. */
-export interface PolicyState {
+export interface EvaluatedRules {
   /** Keyed by `policyIdText`. */
   readonly policies: { get(id: string): { readonly policy: DataplaneProfile & Partial<DataplanePolicy> } | undefined };
   readonly profiles: { get(name: string): DataplaneProfile | undefined };
@@ -43,7 +43,7 @@ export interface MatchContext extends RuleContext {
 
 /** A packet and what the evaluation of rules needs to know besides. */
 export interface RuleContext {
-  readonly state: PolicyState;
+  readonly state: EvaluatedRules;
   readonly packet: Packet;
   readonly describeIpSet?: ((id: string) => IpSetDescription | undefined) | undefined;
   /** Looks up the labels of whatever has an address. If set, reasons name the labels that do not match. */

@@ -80,7 +80,7 @@ export function resolveFlow(state: DataplaneState, flow: Flow): ResolvedFlow {
       ...("domain" in flow.destination && { domain: flow.destination.domain }),
       ...(flow.aliases && { aliases: flow.aliases }),
       ...(flow.evidence && { evidence: flow.evidence }),
-      protocol: parseProtocol(flow.protocol, ipVersion),
+      protocol: parseFlowProtocol(flow.protocol, ipVersion),
       sourcePort: checkPort(flow.sourcePort, "source port"),
       port: checkPort(flow.port, "port"),
       icmp: flow.icmp,
@@ -150,7 +150,7 @@ function defaultVersion(from: Addresses, to: Addresses): 4 | 6 {
   return both(6) && !both(4) ? 6 : 4;
 }
 
-export function parseProtocol(protocol: string | number, ipVersion: 4 | 6): number {
+export function parseFlowProtocol(protocol: string | number, ipVersion: 4 | 6): number {
   const number = typeof protocol === "number" || /^\d+$/.test(protocol) ? Number(protocol) : protocolNumber(protocol);
   if (number === undefined || !Number.isInteger(number) || number < 0 || number > 255)
     throw invalidFlowError(

@@ -6,17 +6,17 @@ import type { DataplaneState } from "@bulrush/calc";
 import { type Address, formatAddress } from "@bulrush/ip";
 import { isOpenToWorkloads, standardTunnels, type TunnelTraffic } from "@bulrush/model";
 import type { Hop } from "./hops.ts";
-import { isNodeAddress, nodeAddresses } from "./host-endpoints.ts";
+import { isNodeAddress, primaryNodeAddresses } from "./host-endpoints.ts";
 import type { TunnelDevice } from "./kernel-tunnels.ts";
 import { inNets } from "./net-list.ts";
 
 const UDP = 17;
 const MULTICAST = /^(22[4-9]\.|23\d\.|ff[0-9a-f]{2}:)/;
 
-export type TunnelState = Pick<DataplaneState, "encapsulation" | "hostMetadata">;
+export type TunnelInputs = Pick<DataplaneState, "encapsulation" | "hostMetadata">;
 
 /** Returns the description of the packets that a node drops to protect a tunnel endpoint, if the hop's is one of them. */
-export function tunnelDrop(state: TunnelState, hop: Hop): string | undefined {
+export function tunnelDrop(state: TunnelInputs, hop: Hop): string | undefined {
   const traffic = trafficOf(hop);
   const { from, to, packet, settings } = hop;
   if (traffic === undefined || from === "host") return undefined;
@@ -33,7 +33,7 @@ export function tunnelDrop(state: TunnelState, hop: Hop): string | undefined {
 }
 
 /** Returns why a packet of the agent's own tunnels is exempt from the normal policy of a host endpoint, if it is. */
-export function tunnelExemption(state: TunnelState, hop: Hop, direction: "ingress" | "egress"): string | undefined {
+export function tunnelExemption(state: TunnelInputs, hop: Hop, direction: "ingress" | "egress"): string | undefined {
   // The host's own DNATed packets meet its policy in a later hook, which has no exemptions.
   if (hop.from === "host" && hop.translates && direction === "egress") return undefined;
   if (isWireguard(hop)) return "the packet belongs to the agent's WireGuard tunnel";
@@ -66,34 +66,34 @@ function carries({ port, protocol }: TunnelTraffic, { packet }: Hop): boolean {
   return protocol === packet.protocol && (port === undefined || port === packet.port);
 }
 
-function hasDevice({ encapsulation }: TunnelState, { packet, settings }: Hop, traffic: TunnelTraffic): boolean {
+function hasDevice({ encapsulation }: TunnelInputs, { packet, settings }: Hop, traffic: TunnelTraffic): boolean {
   if (traffic.port !== settings.VXLANPort)
     return traffic.type === "IPIP" && packet.ipVersion === 4 && encapsulation?.ipip_enabled === true;
   return (packet.ipVersion === 4 ? encapsulation?.vxlan_enabled : encapsulation?.vxlan_enabled_v6) === true;
 }
 
-function isPeer(state: TunnelState, hop: Hop, address: Address | undefined): boolean {
+function isPeer(state: TunnelInputs, hop: Hop, address: Address | undefined): boolean {
   return (
     address === undefined || isTunnelEnd(state, hop, address) || inNets(hop.settings.ExternalNodesCIDRList, address)
   );
 }
 
 /** Returns true for the address of a node, or of a peer of a local device that receives the packet's kind of tunnel. */
-function isTunnelEnd(state: TunnelState, hop: Hop, address: Address): boolean {
+function isTunnelEnd(state: TunnelInputs, hop: Hop, address: Address): boolean {
   if (hop.kernel === undefined) return isNodeAddress(state, address);
   const text = formatAddress(address);
   return hop.kernel.isNode(text) || devicesOf(hop).some(({ peers }) => peers.includes(text));
 }
 
 /** Returns whether the node's tunnel endpoint accepts the source of a packet that is addressed to it. */
-function isAccepted(state: TunnelState, hop: Hop): boolean {
+function isAccepted(state: TunnelInputs, hop: Hop): boolean {
   const { kernel, node, settings } = hop;
   const { destination, ipVersion, source } = hop.packet;
   if (!kernel || !source || !destination || inNets(settings.ExternalNodesCIDRList, source))
     return isPeer(state, hop, source);
   const devices = devicesOf(hop);
   const own = state.hostMetadata.get(node);
-  const main = [...nodeAddresses(state, node)];
+  const main = [...primaryNodeAddresses(state, node)];
   const groups = devices.flatMap(({ peers }) => peers.filter((peer) => MULTICAST.test(peer)));
   // A node's address proves the origin only at the addresses for which that node drops what it would pass on.
   const isListed = main.some((ip) => kernel.localAddresses.has(ip) && ip.includes(":") === (ipVersion === 6));

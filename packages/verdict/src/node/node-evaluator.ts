@@ -7,13 +7,13 @@ import { builtIn, hostService, routingDrop } from "../flow/built-in.ts";
 import { enforcedPolicies, evaluatePolicies, type PolicyLists, workloadLists } from "../flow/evaluate-policies.ts";
 import type { Decision, HostVerdict, Outcome } from "../flow/flow.ts";
 import type { Hop } from "../flow/hops.ts";
-import { nodeAddresses } from "../flow/host-endpoints.ts";
+import { primaryNodeAddresses } from "../flow/host-endpoints.ts";
 import { evaluateStage, listsOf } from "../flow/host-path.ts";
 import type { KernelTunnels } from "../flow/kernel-tunnels.ts";
-import type { PolicyState, RuleContext } from "../flow/match-rule.ts";
+import type { EvaluatedRules, RuleContext } from "../flow/match-rule.ts";
 import type { NodeSettings } from "../flow/node-settings.ts";
 import type { Packet } from "../flow/packet.ts";
-import { trafficOf, tunnelDrop, type TunnelState } from "../flow/tunnel-verdict.ts";
+import { trafficOf, tunnelDrop, type TunnelInputs } from "../flow/tunnel-verdict.ts";
 import { findReplacedPolicies } from "../flow/what-if.ts";
 
 export { BUILT_IN_DROPS, type DropName } from "../flow/built-in-drops.ts";
@@ -23,8 +23,8 @@ export type { IpSetLookup } from "../flow/match-rule.ts";
 
 /** The policy, settings and kernel state of one node. */
 export interface NodeFacts extends Omit<KernelTunnels, "isNode"> {
-  readonly state: PolicyState &
-    TunnelState &
+  readonly state: EvaluatedRules &
+    TunnelInputs &
     Pick<DataplaneState, "allowsUnknownPods" | "globalBgpConfig" | "hostEndpoints">;
   /** Returns false for an address that is known to be outside all pod CIDRs and IP pools. */
   readonly mayBePod: (address: string) => boolean;
@@ -99,7 +99,10 @@ export class NodeEvaluator {
     const { state } = facts;
     let nodes: ReadonlySet<string> | undefined;
     const listNodes = () =>
-      [...state.hostMetadata].flatMap(([name, node]) => [...nodeAddresses(state, name), ...(node.other_addrs ?? [])]);
+      [...state.hostMetadata].flatMap(([name, node]) => [
+        ...primaryNodeAddresses(state, name),
+        ...(node.other_addrs ?? []),
+      ]);
     this.#kernel = { ...facts, isNode: (address) => (nodes ??= new Set(listNodes())).has(address) };
     const rules = facts.ruleLists.flatMap(({ inbound_rules, outbound_rules }) => [...inbound_rules, ...outbound_rules]);
     if (rules.some((rule) => rule.src_named_port_ip_set_ids?.length || rule.not_src_named_port_ip_set_ids?.length))

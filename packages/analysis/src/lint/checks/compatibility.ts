@@ -12,7 +12,7 @@ import {
 } from "@bulrush/model";
 import { parseSelector } from "@bulrush/selector";
 import type { LintContext } from "../context.ts";
-import { DIRECTIONS, listOf } from "../policy-view.ts";
+import { DIRECTIONS, listInField } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
 
 type Namespaces = ReadonlyMap<string, Resource>;
@@ -36,7 +36,7 @@ export function* compatibilityWarnings({ resources }: Pick<LintContext, "resourc
 
 /** Covers policies, staged policies and profiles. Only ingress rules may have `http`. */
 function* httpWarnings(entry: ManifestResource): Iterable<Warning> {
-  for (const [index, rule] of listOf(entry.resource.spec, "ingress").entries()) {
+  for (const [index, rule] of listInField(entry.resource.spec, "ingress").entries()) {
     const http: unknown = isObject(rule) ? rule["http"] : undefined;
     if (!isObject(http) || !Object.values(http).some((values) => Array.isArray(values) && values.length > 0)) continue;
     const message =

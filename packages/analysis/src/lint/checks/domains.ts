@@ -3,7 +3,7 @@ import { parseAddress } from "@bulrush/ip";
 import { type FieldPath, isObject, type JsonObject } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
 import { peerSelectors } from "../peer-selectors.ts";
-import { actionOf, activeRules, listOf } from "../policy-view.ts";
+import { actionOf, activeRules, listInField } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
 
 const code = "ignored-domains";
@@ -11,7 +11,7 @@ const code = "ignored-domains";
 /** Warns about domain names that have no effect. */
 export function* domainWarnings(context: LintContext): Iterable<Warning> {
   for (const { entry, spec } of context.policies) {
-    for (const [index, rule] of listOf(spec, "egress").entries()) {
+    for (const [index, rule] of listInField(spec, "egress").entries()) {
       const destination = isObject(rule) ? rule["destination"] : undefined;
       if (!isObject(destination)) continue;
       yield* destinationWarnings(destination, entry, ["spec", "egress", index, "destination", "domains"]);
@@ -25,7 +25,7 @@ function* destinationWarnings(destination: JsonObject, entry: Warning["entry"], 
   // A template that ranges over an empty list writes null, and the API server drops the field.
   if (destination["domains"] === null)
     yield { code, entry, path, message: "domains has no value, so it does not limit the rule's destination" };
-  const names = listOf(destination, "domains").map(String);
+  const names = listInField(destination, "domains").map(String);
   for (const [index, name] of names.entries()) {
     if (!parseAddress(name)) continue;
     yield { code, entry, path: [...path, index], message: `"${name}" is an address and matches nothing; use nets` };

@@ -3,7 +3,7 @@ import { isObject } from "@bulrush/model";
 import { tryParseSelector } from "@bulrush/selector";
 import { objectAt } from "../../repository/object-at.ts";
 import type { LintContext } from "../context.ts";
-import { coversDirection, DIRECTIONS, type KnownPolicy, listOf } from "../policy-view.ts";
+import { coversDirection, DIRECTIONS, type KnownPolicy, listInField } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
 
 /** Warns about host endpoint configurations that can lock out operators or agents. */
@@ -17,7 +17,7 @@ export function* hostWarnings({ resources, knownPolicies, inventory }: LintConte
 /** Warns if a host endpoint has no profile and no policy for a direction, which denies that direction by default. */
 function* closedWarnings(entry: ManifestResource, policies: readonly KnownPolicy[]): Iterable<Warning> {
   const { spec, metadata } = entry.resource;
-  if (listOf(spec, "profiles").length > 0) return;
+  if (listInField(spec, "profiles").length > 0) return;
   const labels = new Map(Object.entries(metadata.labels ?? {}));
   const selectingPolicies = policies.filter(({ isStaged, key, v1 }) => {
     const parsed = tryParseSelector(v1.selector);

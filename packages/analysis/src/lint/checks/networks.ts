@@ -3,7 +3,7 @@ import { type Cidr, containsCidr, formatCidr, isMasked, maskCidr, parseCidr } fr
 import type { ManifestResource } from "@bulrush/convert";
 import { objectAt } from "../../repository/object-at.ts";
 import type { LintContext } from "../context.ts";
-import { DIRECTIONS, listOf } from "../policy-view.ts";
+import { DIRECTIONS, listInField } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
 
 /** A CIDR string and its field path in the manifest. */
@@ -63,7 +63,7 @@ function isSuspiciousZeroCidr({ family, words, prefixLength }: Cidr): boolean {
 /** Warns about `notNets` entries that do not overlap `nets`. */
 function* exceptWarnings(entry: ManifestResource): Iterable<Warning> {
   for (const direction of DIRECTIONS)
-    for (const [i, rule] of listOf(entry.resource.spec, direction).entries())
+    for (const [i, rule] of listInField(entry.resource.spec, direction).entries())
       for (const side of ["source", "destination"])
         yield* exceptWarningsOfSide(entry, objectAt(rule, side), ["spec", direction, i, side]);
 }
@@ -74,9 +74,9 @@ function* exceptWarningsOfSide(
   side: JsonObject | undefined,
   path: FieldPath,
 ): Iterable<Warning> {
-  const nets = listOf(side, "nets").flatMap((text) => parseCidr(String(text)) ?? []);
+  const nets = listInField(side, "nets").flatMap((text) => parseCidr(String(text)) ?? []);
   if (nets.length === 0) return;
-  const notNets = listOf(side, "notNets").map(String);
+  const notNets = listInField(side, "notNets").map(String);
   for (const [index, text] of notNets.entries()) {
     const excluded = parseCidr(text);
     if (excluded === undefined) continue;

@@ -1,7 +1,7 @@
 import { type FieldPath, isClusterKind } from "@bulrush/model";
 import { objectAt } from "../../repository/object-at.ts";
 import type { LintContext } from "../context.ts";
-import { listOf, type PolicyView, type RuleView } from "../policy-view.ts";
+import { listInField, type PolicyView, type RuleView } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
 
 interface NamedPort {
@@ -48,15 +48,17 @@ function namedPorts({ key, isCalico }: PolicyView, { path, original }: RuleView)
   if (isCalico) {
     const protocol = typeof original["protocol"] === "string" ? original["protocol"].toLowerCase() : "";
     return ["source", "destination"].flatMap((side) =>
-      listOf(original[side], "ports").flatMap((port, i) => named([...path, side, "ports", i], port, protocol)),
+      listInField(original[side], "ports").flatMap((port, i) => named([...path, side, "ports", i], port, protocol)),
     );
   }
   if (isClusterKind(key.kind)) {
     const [list, field] =
       key.kind === "KubernetesClusterNetworkPolicy" ? ["protocols", "destinationNamedPort"] : ["ports", "namedPort"];
-    return listOf(original, list).flatMap((item, i) => named([...path, list, i, field], objectAt(item)[field], ""));
+    return listInField(original, list).flatMap((item, i) =>
+      named([...path, list, i, field], objectAt(item)[field], ""),
+    );
   }
-  return listOf(original, "ports").flatMap((item, i) => {
+  return listInField(original, "ports").flatMap((item, i) => {
     const { port, protocol } = objectAt(item);
     return named([...path, "ports", i, "port"], port, typeof protocol === "string" ? protocol.toLowerCase() : "tcp");
   });

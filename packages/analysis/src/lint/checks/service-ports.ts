@@ -12,7 +12,7 @@ import { labelMatcher } from "@bulrush/calc";
 import type { ManifestResource } from "@bulrush/convert";
 import type { LintContext } from "../context.ts";
 import { peerSelectors } from "../peer-selectors.ts";
-import { listOf, type PolicyView, type RuleView } from "../policy-view.ts";
+import { listInField, type PolicyView, type RuleView } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
 
 /** Warns about rules that use a Service's port instead of its targetPort. Policy is evaluated after Service DNAT. */
@@ -71,7 +71,9 @@ interface Translation {
 
 function podOf({ resource: { metadata, spec } }: ManifestResource): Pod {
   const { namespace = "default", labels = {} } = metadata;
-  const ports = listOf(spec, "containers").flatMap((container) => listOf(container, "ports").filter(isObject));
+  const ports = listInField(spec, "containers").flatMap((container) =>
+    listInField(container, "ports").filter(isObject),
+  );
   const all = { ...labels, [NAMESPACE_LABEL]: namespace, [ORCHESTRATOR_LABEL]: "k8s" };
   const numbered = ports.map(({ name, containerPort }) => ({ name, port: containerPort }));
   return { namespace, labels: new Map(Object.entries(all)), ports: numbered };
@@ -92,7 +94,7 @@ function translationsOf(resource: Resource, pods: readonly Pod[]): readonly Tran
       pod.namespace === namespace &&
       Object.entries(selector).every(([label, value]) => pod.labels.get(label) === value),
   );
-  return listOf(spec, "ports").flatMap((item) => {
+  return listInField(spec, "ports").flatMap((item) => {
     const { port, targetPort } = isObject(item) ? item : {};
     const target =
       typeof targetPort === "string"
@@ -110,7 +112,7 @@ function numericPorts(
 ): readonly { path: FieldPath; port: number }[] {
   if (isClusterKind(key.kind)) return [];
   const portsPath = isCalico ? [...path, "destination", "ports"] : [...path, "ports"];
-  const ports = isCalico ? listOf(original["destination"], "ports") : listOf(original, "ports");
+  const ports = isCalico ? listInField(original["destination"], "ports") : listInField(original, "ports");
   return ports.flatMap((item, i) => {
     if (isCalico) return typeof item === "number" ? [{ path: [...portsPath, i], port: item }] : [];
     const { port, endPort } = isObject(item) ? item : {};

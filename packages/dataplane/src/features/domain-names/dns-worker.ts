@@ -3,7 +3,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { must, systemClock } from "@bulrush/base";
 import { openLoopbackSender, openPacketQueue, type PacketQueue, type QueuedPacket } from "@bulrush/netlink";
 import type { FromDnsThread, ToDnsThread } from "./dns-thread.ts";
-import { DomainSet } from "./domain-set.ts";
+import { KernelDomainSet } from "./domain-set.ts";
 import { Inspector, type InspectorConfig } from "./inspector.ts";
 
 /** Results are collected for this long, and until the previous report has been processed. */
@@ -16,7 +16,7 @@ const { config, queueNumbers } = workerData as {
 };
 const post = (message: FromDnsThread): void => port.postMessage(message);
 const clock = systemClock();
-const set = new DomainSet(openLoopbackSender, config.marks);
+const set = new KernelDomainSet(openLoopbackSender, config.marks);
 let hasResults = false;
 let isReporting = false;
 

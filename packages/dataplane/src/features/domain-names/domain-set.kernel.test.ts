@@ -10,7 +10,7 @@ import { testConfig } from "../../testing/config.ts";
 import { startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { IN_SYNC, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
 import { listId } from "../policy/render/rule/domain-match.ts";
-import { DomainSet, elementOf, readDomainSets } from "./domain-set.ts";
+import { KernelDomainSet, elementOf, readDomainSets } from "./domain-set.ts";
 import { encodeResolutions, resolutionsRecord } from "./saved-resolutions.ts";
 
 const [POD, POD6, PEER, SITE] = ["10.65.0.7", "fd00::7", "10.65.1.2", "203.0.113.1"];
@@ -34,8 +34,8 @@ kernelTests(import.meta.filename, () => {
     await dataplane.send(...MESSAGES);
     const { nft } = dataplane.kernel;
     const generation = nft.generation();
-    const set = new DomainSet(openLoopbackSender, testConfig().marks);
-    const unmarked = new DomainSet((_mark, port) => openLoopbackSender(0, port), testConfig().marks);
+    const set = new KernelDomainSet(openLoopbackSender, testConfig().marks);
+    const unmarked = new KernelDomainSet((_mark, port) => openLoopbackSender(0, port), testConfig().marks);
     for (const element of [elementOf(LIST, POD, SITE, PEER), elementOf(LIST, POD6, "2001:db8::1", "fd00::2")]) {
       assert.equal(unmarked.write(element, 60_000), "the set is missing or full");
       assert.deepEqual(readDomainSets(nft), []);
@@ -64,7 +64,7 @@ kernelTests(import.meta.filename, () => {
       { names: ["example.com"], address: overdue, expiresAtMs: Date.now() - 1000 },
     ];
     writeFileSync(resolutionsRecord(StateDir), encodeResolutions([[`calia default/a ${POD} ${POD6}`, saved]], 0));
-    const set = new DomainSet(openLoopbackSender, testConfig().marks);
+    const set = new KernelDomainSet(openLoopbackSender, testConfig().marks);
     for (const address of [overdue, unsaved])
       assert.equal(set.write(elementOf(LIST, POD, address, address), 300_000), undefined);
 
@@ -87,7 +87,7 @@ kernelTests(import.meta.filename, () => {
     await previous.stop();
     const saved = [{ names: ["example.com"], address: PEER, expiresAtMs: Date.now() + 3_600_000 }];
     writeFileSync(resolutionsRecord(StateDir), encodeResolutions([[`calia default/a ${POD} ${POD6}`, saved]], 0));
-    const set = new DomainSet(openLoopbackSender, testConfig().marks);
+    const set = new KernelDomainSet(openLoopbackSender, testConfig().marks);
     for (const pod of [POD, "10.65.0.8"]) set.write(elementOf(LIST, pod, SITE, SITE), 3_600_000);
 
     const dataplane = startKernelDataplane({ StateDir, DNSAllowedInternalNetworks: "10.65.1.0/24" });

@@ -66,7 +66,7 @@ function markOf({ scratch0, scratch1 }: MarkBits): number {
   return scratch0 + scratch1;
 }
 
-/** Adds the chains that {@link DomainSet} needs to a table. */
+/** Adds the chains that {@link KernelDomainSet} needs to a table. */
 export function addUpdateChains(table: DesiredTable, family: Family, marks: MarkBits): void {
   const raw = (offset: number, bytes: number): Operand => ({ kind: "raw", offset: UDP_HEADER_BYTES + offset, bytes });
   const bytes = family === 4 ? 4 : 16;
@@ -104,7 +104,7 @@ export function removeUpdateChains(table: DesiredTable): void {
 }
 
 /** Changes the elements of the domain name set. Any thread may have one. */
-export class DomainSet {
+export class KernelDomainSet {
   readonly #sender: LoopbackSender;
   readonly #payload = Buffer.alloc(60);
   /**

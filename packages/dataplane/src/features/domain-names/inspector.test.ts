@@ -5,7 +5,7 @@ import { matchesDomain } from "@bulrush/model";
 import { type Answer, encode } from "dns-packet";
 import { testConfig } from "../../testing/config.ts";
 import { Inspector } from "./inspector.ts";
-import { Scope } from "./scope.ts";
+import { DomainScope } from "./scope.ts";
 
 const CONFIG = testConfig();
 const POD = { key: "k", name: "a/b", addresses: ["10.0.0.1"], lists: new Set(["list"]) };
@@ -52,11 +52,11 @@ class Rig {
     bytes.writeUInt16BE(bytes.length, 2);
     bytes.writeUInt16BE(bytes.length - 20, 24);
     const sent: Sent = {};
-    const release = (verdict: string): void => {
+    const setVerdict = (verdict: string): void => {
       assert.equal(sent.verdict, undefined);
       sent.verdict = verdict;
     };
-    this.inspector.onPacket({ bytes, mark: CONFIG.marks.scratch0, isPrerouting: isQuery, inputDevice: 0, release });
+    this.inspector.onPacket({ bytes, mark: CONFIG.marks.scratch0, isPrerouting: isQuery, inputDevice: 0, setVerdict });
     return sent;
   }
 }
@@ -133,7 +133,7 @@ test("an overdue query is dropped only from a long backlog, and an overdue reply
 test("screening misses no name that a pattern matches, and ignores the rules of other pods", () => {
   const names = ["a", "a.b", "b.a", "a.a.b", "a.b.c", "a.x.y.c", `${"a.".repeat(30)}b`];
   for (const pattern of ["a", "a.b", "*.b", "*.a.b", "a.*.c", "a.*"]) {
-    const scope = new Scope([]);
+    const scope = new DomainScope([]);
     scope.update({ lists: [{ id: "list", patterns: [pattern] }], targets: new Map() });
     const matching = names.filter((name) => matchesDomain([pattern], name));
     assert.notEqual(matching.length, 0);

@@ -3,10 +3,10 @@ import type { QueuedPacket } from "@bulrush/netlink";
 import type { ClosedReason, ReplyResult } from "../../api/resolution.ts";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import { type Answer, cnameTargets, hostNameOf, parseAnswer, parseQuestion, type Question } from "./dns-message.ts";
-import { type DomainSet, type Element, OUTAGE_MARGIN_MS } from "./domain-set.ts";
+import { type KernelDomainSet, type Element, OUTAGE_MARGIN_MS } from "./domain-set.ts";
 import { StartTimeFairQueue } from "./fair-queue.ts";
 import { Lookups } from "./lookups.ts";
-import { elementsOf, Scope, type ScopedPod, type ScopeUpdate, sourcesFor } from "./scope.ts";
+import { elementsOf, DomainScope, type ScopedPod, type ScopeUpdate, sourcesFor } from "./scope.ts";
 import { parseSegment, type Segment } from "./segment.ts";
 
 /** Longest time for which one DNS answer opens an address. A longer TTL is reduced to it. */
@@ -47,7 +47,7 @@ const REPEAT_MS = 1000;
 const MAX_REPEATS = 256;
 
 /** An address from a DNS reply. */
-export interface Observation {
+export interface ResolvedAddress {
   readonly names: readonly string[];
   readonly address: string;
   /** Monotonic time, which all threads of a process share. */
@@ -63,7 +63,7 @@ export interface InspectionReport {
   /** The number of packets that the kernel accepted unread. */
   bypassed: number;
   /** Each with the key of its pod, and the elements that were written for it. */
-  readonly observations: (Observation & { readonly pod: string; readonly written: readonly Element[] })[];
+  readonly observations: (ResolvedAddress & { readonly pod: string; readonly written: readonly Element[] })[];
   readonly replies: Partial<Record<ReplyResult, number>>;
 }
 
@@ -86,7 +86,7 @@ interface HeldPacket {
   readonly readAtMs: number;
 }
 
-/** A released reply that answers a query, and has no name that a rule matches. */
+/** A reinjected reply that answers a query, and has no name that a rule matches. */
 interface ReplyCopy {
   readonly state: PodState;
   readonly segment: Segment;
@@ -96,22 +96,22 @@ interface ReplyCopy {
 }
 
 /**
- * Inspects the queued DNS packets, and opens the addresses of each reply before it releases the reply.
+ * Inspects the queued DNS packets, and opens the addresses of each reply before it reinjects the reply.
  *
- *     query ──> FairQueue ──> Lookups (remember) ──> release
- *     reply ──> FairQueue ──> Lookups (match) ──> Scope ──> DomainSet ──> release
+ *     query ──> FairQueue ──> Lookups (remember) ──> reinject
+ *     reply ──> FairQueue ──> Lookups (match) ──> Scope ──> DomainSet ──> reinject
  *                                                   └──> Report
  *
- * Most lookups are for names that no rule matches. They can open nothing, so their UDP packets are released as they are
+ * Most lookups are for names that no rule matches. They can open nothing, so their UDP packets are reinjected as they are
  * read. A copy of such a reply is inspected if there is time, to explain denials and for rules that are added later.
  * TCP segments are always held, because a stream must be seen whole.
  */
 export class Inspector {
   readonly #config: InspectorConfig;
   readonly #clock: Clock;
-  readonly #set: Pick<DomainSet, "write">;
+  readonly #set: Pick<KernelDomainSet, "write">;
   readonly #onResult: () => void;
-  readonly #scope: Scope;
+  readonly #scope: DomainScope;
   readonly #backlog = new StartTimeFairQueue<HeldPacket>(BACKLOG_BYTES);
   readonly #copies = new StartTimeFairQueue<ReplyCopy>(BACKLOG_BYTES);
   #byAddress = new Map<string, PodState>();
@@ -122,12 +122,12 @@ export class Inspector {
   #updatedAtMs = -Infinity;
 
   /** @param onResult Called whenever {@link takeReport} has something new. */
-  constructor(config: InspectorConfig, clock: Clock, set: Pick<DomainSet, "write">, onResult: () => void) {
+  constructor(config: InspectorConfig, clock: Clock, set: Pick<KernelDomainSet, "write">, onResult: () => void) {
     this.#config = config;
     this.#clock = clock;
     this.#set = set;
     this.#onResult = onResult;
-    this.#scope = new Scope(config.DNSAllowedInternalNetworks);
+    this.#scope = new DomainScope(config.DNSAllowedInternalNetworks);
   }
 
   update(update: ScopeUpdate): void {
@@ -146,13 +146,13 @@ export class Inspector {
   onPacket(packet: QueuedPacket): void {
     const segment = parseSegment(packet.bytes);
     const state = segment && this.#stateOf(segment, packet);
-    if (segment === undefined || state === undefined) return packet.release("accept");
+    if (segment === undefined || state === undefined) return packet.setVerdict("accept");
     const readAtMs = this.#clock.monotonicMs();
     const held = { packet, segment, readAtMs };
     if (this.#screen(state, held) === "hold") {
       const evicted = this.#backlog.push(state.pod.key, held, sizeOf(packet));
       for (const item of evicted) this.#drop(item.packet);
-    } else packet.release("accept");
+    } else packet.setVerdict("accept");
     this.#scheduleTurn();
     if (this.#nextTurn !== undefined) this.#readingSinceMs ??= readAtMs;
   }
@@ -191,14 +191,14 @@ export class Inspector {
   }
 
   /** Decides whether a packet must wait for inspection. Its time is charged to no pod, so its work must stay small. */
-  #screen(state: PodState, { packet, readAtMs, segment }: HeldPacket): "hold" | "release" {
+  #screen(state: PodState, { packet, readAtMs, segment }: HeldPacket): "hold" | "reinject" {
     if (segment.tcp !== undefined) return "hold";
     const question = parseQuestion(segment.payload, packet.isPrerouting ? "query" : "reply");
-    if (question === undefined) return "release";
+    if (question === undefined) return "reinject";
     if (this.#scope.mayMatch(state.pod, hostNameOf(question))) return "hold";
     if (packet.isPrerouting) {
       state.lookups.onUnmatchedQuery(segment, question, readAtMs);
-      return "release";
+      return "reinject";
     }
     const targets = cnameTargets(segment.payload, MAX_SCREENED_CNAMES);
     if (targets === undefined || targets.some((name) => this.#scope.mayMatch(state.pod, name))) return "hold";
@@ -207,7 +207,7 @@ export class Inspector {
       const evicted = this.#copies.push(state.pod.key, copy, sizeOf(packet));
       this.#count("late", evicted.length);
     } else this.#count("unsolicited");
-    return "release";
+    return "reinject";
   }
 
   #scheduleTurn(): void {
@@ -253,7 +253,7 @@ export class Inspector {
     else if (state !== undefined)
       for (const answer of state.lookups.onReply(segment, nowMs))
         this.#count(typeof answer === "string" ? answer : this.#open(state, answer, this.#isTrusted(packet), nowMs));
-    packet.release("accept");
+    packet.setVerdict("accept");
   }
 
   #inspectCopy({ isTrusted, question, segment, state }: ReplyCopy, nowMs: number): void {
@@ -268,7 +268,7 @@ export class Inspector {
   }
 
   #drop(packet: QueuedPacket): void {
-    packet.release("drop");
+    packet.setVerdict("drop");
     this.#report.dropped++;
     this.#onResult();
   }
@@ -295,7 +295,7 @@ export class Inspector {
   }
 
   /** Opens one address of a reply if the pod's rules and limits allow it, and adds the outcome to the report. */
-  #observe(state: PodState, lists: readonly string[], observation: Observation, nowMs: number): ReplyResult {
+  #observe(state: PodState, lists: readonly string[], observation: ResolvedAddress, nowMs: number): ReplyResult {
     const { address, expiresAtMs, names, refusal } = observation;
     const key = `${refusal} ${address} ${names.join()}`;
     const seen = state.recent.get(key) ?? { atMs: -Infinity, expiresAtMs: -Infinity };
@@ -327,7 +327,7 @@ export class Inspector {
     return "opened";
   }
 
-  #recordClosed(state: PodState, observation: Observation, nowMs: number): void {
+  #recordClosed(state: PodState, observation: ResolvedAddress, nowMs: number): void {
     if (!isWithinLimit(state, "closed", nowMs)) return;
     charge(state, "closed", 1, nowMs);
     this.#report.observations.push({ ...observation, pod: state.pod.key, written: [] });

@@ -4,7 +4,7 @@ import { seededRandom } from "@bulrush/base";
 import type { DomainTarget } from "@bulrush/proto";
 import { SEED } from "@bulrush/testkit";
 import { MAX_ENTRIES, PodResolutions } from "./pod-resolutions.ts";
-import { Scope } from "./scope.ts";
+import { DomainScope } from "./scope.ts";
 
 const POD = "10.0.0.1";
 const FIVE_MINUTES_MS = 300_000;
@@ -16,7 +16,7 @@ const LISTS = [
 
 /** A pod whose elements are written to `kernel`, with their lifetimes. */
 function start(allowedNetworks: string[] = []) {
-  const scope = new Scope(allowedNetworks);
+  const scope = new DomainScope(allowedNetworks);
   scope.update({ lists: LISTS, targets: new Map() });
   const kernel = new Map<string, number>();
   const write = (element: string, lifetimeMs: number): undefined =>

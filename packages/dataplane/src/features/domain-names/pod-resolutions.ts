@@ -1,9 +1,9 @@
 import { addMember, removeMember } from "@bulrush/base";
 import { matchesDomain } from "@bulrush/model";
 import type { ClosedReason, Resolution } from "../../api/resolution.ts";
-import { CLOSING_MS, type DomainSet, type Element, OUTAGE_MARGIN_MS } from "./domain-set.ts";
-import type { Observation } from "./inspector.ts";
-import { elementsOf, type Scope, type ScopedPod, sourcesFor } from "./scope.ts";
+import { CLOSING_MS, type KernelDomainSet, type Element, OUTAGE_MARGIN_MS } from "./domain-set.ts";
+import type { ResolvedAddress } from "./inspector.ts";
+import { elementsOf, type DomainScope, type ScopedPod, sourcesFor } from "./scope.ts";
 
 /**
  * Number of one pod's open entries, and separately of its closed entries. Beyond it, expired and then the least
@@ -19,7 +19,7 @@ const MAX_WEIGHT = { open: 4000, closed: 1000 } as const;
 const KEEP_EXPIRED_MS = 600_000;
 
 /** An observation, or an element of the previous run whose name is unknown and which opens only the given lists. */
-export type Learned = Observation & { readonly lists?: readonly string[] };
+export type Learned = ResolvedAddress & { readonly lists?: readonly string[] };
 
 /** The elements that open an address, or why it stays closed. */
 type Outcome = readonly Element[] | ClosedReason;
@@ -37,14 +37,14 @@ interface Entry extends Learned {
 
 /**
  * The names and addresses that one pod has resolved. It keeps the pod's elements of the domain name set equal to what
- * the {@link Scope} makes of them.
+ * the {@link DomainScope} makes of them.
  *
  * Invariant: `#byAddress` has the entries of both pools, and each pool is in the order of resolution.
  */
 export class PodResolutions {
   pod: ScopedPod;
-  readonly #scope: Scope;
-  readonly #set: Pick<DomainSet, "write">;
+  readonly #scope: DomainScope;
+  readonly #set: Pick<KernelDomainSet, "write">;
   readonly #pools = { open: newPool(), closed: newPool() };
   readonly #byAddress = new Map<string, Set<Entry>>();
   /** The entries that need each element. */
@@ -53,7 +53,7 @@ export class PodResolutions {
   /** True if a connection without a known name may be one of a removed rule. */
   #distrustsUnknown = false;
 
-  constructor(pod: ScopedPod, scope: Scope, set: Pick<DomainSet, "write">) {
+  constructor(pod: ScopedPod, scope: DomainScope, set: Pick<KernelDomainSet, "write">) {
     this.pod = pod;
     this.#scope = scope;
     this.#set = set;

@@ -63,7 +63,7 @@ kernelTests(import.meta.filename, () => {
     let bypassed = 0;
     const queue = openPacketQueue({
       queue: BEST_EFFORT_QUEUE,
-      onPacket: (packet) => packet.release("accept"),
+      onPacket: (packet) => packet.setVerdict("accept"),
       onBypass: (packets) => (bypassed += packets),
       onError: (error) => assert.fail(error),
     });
@@ -95,7 +95,7 @@ kernelTests(import.meta.filename, () => {
     let inspected = 0;
     const onPacket = (packet: QueuedPacket): void => {
       if (Buffer.from(packet.bytes).includes("example")) inspected++;
-      packet.release("drop");
+      packet.setVerdict("drop");
     };
     const queue = openPacketQueue({ queue: DNS_QUEUE, onPacket, onError: (error) => assert.fail(error) });
     t.after(() => queue.close());

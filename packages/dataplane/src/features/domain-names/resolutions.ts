@@ -3,11 +3,11 @@ import type { ExpiringElement } from "@bulrush/nftables";
 import type { ReplyResult } from "../../api/resolution.ts";
 import { Alarm } from "../../core/alarm.ts";
 import type { Host } from "../../core/reconciler.ts";
-import { CLOSING_MS, type DomainSet, type Element, OUTAGE_MARGIN_MS, podAddressOf } from "./domain-set.ts";
+import { CLOSING_MS, type KernelDomainSet, type Element, OUTAGE_MARGIN_MS, podAddressOf } from "./domain-set.ts";
 import type { InspectionReport } from "./inspector.ts";
 import { PodResolutions } from "./pod-resolutions.ts";
 import { decodeResolutions, encodeResolutions, resolutionsRecord } from "./saved-resolutions.ts";
-import type { Scope, ScopedPod } from "./scope.ts";
+import type { DomainScope, ScopedPod } from "./scope.ts";
 
 /** The shortest interval between two passes over the due addresses. */
 const EXPIRY_INTERVAL_MS = 1000;
@@ -22,8 +22,8 @@ const SAVE_PACING = 100;
 /** The resolutions of all local pods. It expires them, and keeps them across a restart. */
 export class Resolutions {
   readonly #host: Host;
-  readonly #scope: Scope;
-  readonly #set: Pick<DomainSet, "write">;
+  readonly #scope: DomainScope;
+  readonly #set: Pick<KernelDomainSet, "write">;
   readonly #byKey = new Map<string, PodResolutions>();
   #byAddress = new Map<string, PodResolutions>();
   readonly #expiry: Alarm;
@@ -34,7 +34,7 @@ export class Resolutions {
   #cancelSave: CancelTimer | undefined;
   #saveDelayMs = SAVE_DELAY_MS;
 
-  constructor(host: Host, scope: Scope, set: Pick<DomainSet, "write">) {
+  constructor(host: Host, scope: DomainScope, set: Pick<KernelDomainSet, "write">) {
     this.#host = host;
     this.#scope = scope;
     this.#set = set;

@@ -25,7 +25,7 @@ const SPECIAL_NETWORKS = [
 ];
 /** Maximum number of elements for one address: its matching rules times the pods behind it. */
 const MAX_ELEMENTS = 2000;
-/** Limits on the work of {@link Scope.mayMatch}, beyond which it assumes a match. */
+/** Limits on the work of {@link DomainScope.mayMatch}, beyond which it assumes a match. */
 const MAX_SCREENED = { labels: 16, lists: 64 } as const;
 
 /** A local pod and the IDs of its pattern lists. `key` tells it apart from other pods, also across a restart. */
@@ -36,7 +36,7 @@ export interface ScopedPod {
   readonly lists: ReadonlySet<string>;
 }
 
-/** A change of a {@link Scope}. Supports structured cloning. */
+/** A change of a {@link DomainScope}. Supports structured cloning. */
 export interface ScopeUpdate {
   /** Replaces the pods that domain name rules select. */
   readonly pods?: readonly ScopedPod[] | undefined;
@@ -46,7 +46,7 @@ export interface ScopeUpdate {
 }
 
 /** Decides what a resolved address opens. The DNS thread and the dataplane's thread each have one. */
-export class Scope {
+export class DomainScope {
   readonly #allowed = new Networks();
   readonly #special = new Networks();
   readonly #podNetworks = new Networks();

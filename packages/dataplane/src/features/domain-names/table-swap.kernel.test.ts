@@ -12,7 +12,7 @@ import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { IN_SYNC, policy, policyId, rule, tier, workload, workloadRemove } from "../../testing/messages.ts";
 import { listId } from "../policy/render/rule/domain-match.ts";
-import { DomainSet, elementOf } from "./domain-set.ts";
+import { KernelDomainSet, elementOf } from "./domain-set.ts";
 import { encodeResolutions, resolutionsRecord } from "./saved-resolutions.ts";
 
 const POD = "10.65.0.7";
@@ -35,7 +35,7 @@ function refuse(): never {
 kernelTests(import.meta.filename, () => {
   let lab: KernelLab;
   let nft: NftConnection;
-  let set: DomainSet;
+  let set: KernelDomainSet;
   let stateDir: string;
   /** The addresses that the pod may reach. */
   let resolved: string[];
@@ -46,7 +46,7 @@ kernelTests(import.meta.filename, () => {
     lab.run("sysctl -qw net.ipv4.ip_forward=1");
     lab.run("ip route add 203.0.113.0/24 via 192.168.7.2");
     nft = openNftConnection();
-    set = new DomainSet(openLoopbackSender, testConfig().marks);
+    set = new KernelDomainSet(openLoopbackSender, testConfig().marks);
   });
   after(() => {
     set.close();

@@ -1,5 +1,5 @@
 import { type CancelTimer, messageOf } from "@bulrush/base";
-import type { EventReader, Flow } from "@bulrush/netlink";
+import type { EventReader, ConntrackFlow } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
 import { BUCKET_MS, floorTo } from "@bulrush/proto/flows";
 import type { FlowBatch, ObservedFlow } from "../../api/flow-record.ts";
@@ -102,7 +102,7 @@ export class FlowCapture {
   #outbox: Tally[] = [];
   /** The tallies of local addresses that have no endpoint yet. */
   #waiting: Tally[] = [];
-  #dump: { readonly flows: Generator<Flow>; readonly includesClosed: boolean } | undefined;
+  #dump: { readonly flows: Generator<ConntrackFlow>; readonly includesClosed: boolean } | undefined;
   /** The monotonic times at which each periodic task last ran. */
   readonly #lastMs = { close: -Infinity, open: -Infinity, dump: -Infinity };
   #dumpedInWindow = 0;
@@ -319,7 +319,7 @@ export class FlowCapture {
     return true;
   }
 
-  #addOngoing(entry: Flow): void {
+  #addOngoing(entry: ConntrackFlow): void {
     const { original, reply, status, tcp } = entry;
     const hasReply = (status & SEEN_REPLY) !== 0;
     if ((tcp && !hasReply) || original.source.startsWith("127.") || !this.judge.evaluator.isFiltered(entry)) return;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { EventReader, Flow } from "@bulrush/netlink";
+import type { EventReader, ConntrackFlow } from "@bulrush/netlink";
 import { NFT_ERROR_CODES, NftError } from "@bulrush/nftables";
 import { describeOperation } from "@bulrush/nftables/testing";
 import type { ToDataplane } from "@bulrush/proto";
@@ -24,7 +24,7 @@ const STATE: readonly ToDataplane[] = [
   },
 ];
 
-function tcp(source: string, destination: string, destinationPort: number, sourcePort = 40_000): Flow {
+function tcp(source: string, destination: string, destinationPort: number, sourcePort = 40_000): ConntrackFlow {
   const original = { source, destination, sourcePort, destinationPort };
   const reply = { source: destination, destination: source, sourcePort: destinationPort, destinationPort: sourcePort };
   return { family: 4, protocol: 6, original, reply, status: 6, mark: 0, zone: 0 };
@@ -55,7 +55,7 @@ async function start({ isLogTaken = (): boolean => false } = {}) {
   host.routes.putRoute({ destination: "0.0.0.0/0", device: 2 });
   const dataplane = host.start({ FlowLogsLocalReporter: "Enabled" });
   await host.send(dataplane, ...STATE, IN_SYNC);
-  const connect = (flow: Flow, isAnswered = true): void => {
+  const connect = (flow: ConntrackFlow, isAnswered = true): void => {
     events.push(({ onEvent }) => onEvent(JSON.stringify(flow), 1, 0, () => flow));
     if (isAnswered) events.push(({ onEvent }) => onEvent(JSON.stringify(flow), 0, 1, () => flow));
   };

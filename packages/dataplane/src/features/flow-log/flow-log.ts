@@ -1,5 +1,5 @@
 import { areWithin, canonicalAddress, familyOf } from "@bulrush/ip";
-import type { Flow, LogPacket } from "@bulrush/netlink";
+import type { ConntrackFlow, LogPacket } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
 import { BUILT_IN_DROPS, type DropName } from "@bulrush/verdict/node";
 import type { FlowBatch, FlowSource, ObservedFlow } from "../../api/flow-record.ts";
@@ -197,7 +197,7 @@ export class FlowLog implements Reconciler {
   }
 
   /** The observed names also cover staged rules, and lookups that the DNS thread has yet to report. */
-  #isResolved(flow: Flow, patterns: readonly string[]): boolean {
+  #isResolved(flow: ConntrackFlow, patterns: readonly string[]): boolean {
     if (this.#domainNames.isResolved(flow, patterns)) return true;
     this.#replies.reader?.read(READ_AHEAD);
     const pod = this.#capture.pods.at(flow.original.source);
@@ -238,7 +238,14 @@ export class FlowLog implements Reconciler {
 }
 
 /** Returns the conntrack entry that a first packet would create without NAT. */
-function flowOf({ destination, destinationPort, icmp, protocol, source, sourcePort = 0 }: DroppedPacket): Flow {
+function flowOf({
+  destination,
+  destinationPort,
+  icmp,
+  protocol,
+  source,
+  sourcePort = 0,
+}: DroppedPacket): ConntrackFlow {
   const hasPorts = destinationPort !== undefined;
   const original = { source, destination, ...(hasPorts && { sourcePort, destinationPort }), ...(icmp && { icmp }) };
   const reply = { source: destination, destination: source, ...(hasPorts && { sourcePort: destinationPort }) };

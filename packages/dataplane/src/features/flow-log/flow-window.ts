@@ -1,5 +1,5 @@
 import { getOrInsert, memoize } from "@bulrush/base";
-import type { Flow } from "@bulrush/netlink";
+import type { ConntrackFlow } from "@bulrush/netlink";
 import type { RouteAccess } from "../../kernel/kernel.ts";
 import type { FlowJudge } from "./flow-judge.ts";
 import type { LocalPods } from "./local-pods.ts";
@@ -76,7 +76,7 @@ export class FlowWindow {
   /** The addresses whose events are discarded, because they may be a previous pod's. */
   readonly contested: Set<string> = new Set();
   readonly #options: WindowOptions;
-  readonly #entries = new Map<string, { readonly flow: Flow; egress: Slot; ingress: Slot }>();
+  readonly #entries = new Map<string, { readonly flow: ConntrackFlow; egress: Slot; ingress: Slot }>();
   readonly #quotas = new Map<string, FlowQuota>();
   readonly #attached = new Map<string, boolean>();
   readonly #kindOf: (device: number) => string;
@@ -93,7 +93,13 @@ export class FlowWindow {
   }
 
   /** Adds to the tallies of a key. Calls `decode` only for a new key. Throws a NetlinkError if a route lookup fails. */
-  add(key: string, count: number, answered: number, decode: () => Flow, origin: Tally["origin"] = "event"): void {
+  add(
+    key: string,
+    count: number,
+    answered: number,
+    decode: () => ConntrackFlow,
+    origin: Tally["origin"] = "event",
+  ): void {
     let entry = this.#entries.get(key);
     if (entry === undefined) {
       const flow = decode();
@@ -142,7 +148,13 @@ export class FlowWindow {
     if (!tally.isWaiting) tally.verdicts ??= this.#options.judge.decide(tally);
   }
 
-  #open(key: string, flow: Flow, origin: Tally["origin"], direction: Tally["direction"], answered: number): Slot {
+  #open(
+    key: string,
+    flow: ConntrackFlow,
+    origin: Tally["origin"],
+    direction: Tally["direction"],
+    answered: number,
+  ): Slot {
     const { judge, onOverLimit, onTally, pods } = this.#options;
     const isLogged = typeof origin === "object";
     if (isLogged && origin.direction !== direction) return "remote";
@@ -191,7 +203,7 @@ export class FlowWindow {
   }
 
   /** Returns the direction of a flow without a local pod. A forwarded flow is egress only if the host masquerades it. */
-  #hostEnd({ original, reply }: Flow): Tally["direction"] | undefined {
+  #hostEnd({ original, reply }: ConntrackFlow): Tally["direction"] | undefined {
     if (!this.#options.recordsHost()) return undefined;
     const own = this.#options.judge.evaluator.localAddresses;
     if (own.has(original.source)) return own.has(reply.source) ? undefined : "egress";

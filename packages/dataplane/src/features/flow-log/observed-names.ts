@@ -1,6 +1,6 @@
 import { getOrInsert, putRecent } from "@bulrush/base";
 import { matchesDomain } from "@bulrush/model";
-import type { Flow } from "@bulrush/netlink";
+import type { ConntrackFlow } from "@bulrush/netlink";
 import { HEADER_BYTES, parseAnswer, parseQuestion } from "../domain-names/dns-message.ts";
 import { parseSegment } from "../domain-names/segment.ts";
 import type { Pod } from "./local-pods.ts";
@@ -43,7 +43,7 @@ export class ObservedNames {
   }
 
   /** Notes a pod's connection, which shows whether its resolver is a Service. */
-  onConnection(pod: Pod, { original, reply }: Flow): void {
+  onConnection(pod: Pod, { original, reply }: ConntrackFlow): void {
     if (original.destinationPort === 53 && original.destination !== reply.source)
       putRecent(this.#of(pod).services, original.destination, true, MAX_RESOLVERS);
   }

@@ -1,4 +1,4 @@
-import type { Flow } from "@bulrush/netlink";
+import type { ConntrackFlow } from "@bulrush/netlink";
 import type { FlowSource, ObservedFlow } from "../../api/flow-record.ts";
 import { protocolLiteral } from "../policy/render/rule/protocol.ts";
 import type { Pod } from "./local-pods.ts";
@@ -7,7 +7,7 @@ import type { Pod } from "./local-pods.ts";
 export interface Tally {
   /** Equal for like connections, also across windows. */
   readonly key: string;
-  readonly flow: Flow;
+  readonly flow: ConntrackFlow;
   readonly direction: "ingress" | "egress";
   /** A conntrack event, a dump of the table, or the rule that logged the packets. */
   readonly origin: "event" | "dump" | FlowSource;
@@ -35,17 +35,17 @@ const UDP = 17;
 const GRE = 47;
 
 /** Returns the address that policy sees at one end of a flow. */
-export function addressAt({ original, reply }: Flow, direction: Tally["direction"]): string {
+export function addressAt({ original, reply }: ConntrackFlow, direction: Tally["direction"]): string {
   return direction === "egress" ? original.source : reply.source;
 }
 
 /** Returns a key of the headers that both a conntrack entry and a logged packet have, without the source port. */
-export function packetKey({ original, protocol, reply }: Flow): string {
+export function packetKey({ original, protocol, reply }: ConntrackFlow): string {
   return [original.source, reply.source, protocol, reply.sourcePort, original.icmp?.type, original.icmp?.code].join();
 }
 
 /** Returns true if DNAT or IPVS has changed the flow's destination. */
-export function isTranslated({ original, reply }: Flow): boolean {
+export function isTranslated({ original, reply }: ConntrackFlow): boolean {
   return original.destination !== reply.source || original.destinationPort !== reply.sourcePort;
 }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
-import { type Flow, openConntrack } from "@bulrush/netlink";
+import { type ConntrackFlow, openConntrack } from "@bulrush/netlink";
 import { kernelTests, waitFor } from "@bulrush/testkit";
 import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
@@ -36,7 +36,7 @@ kernelTests(import.meta.filename, () => {
       }),
       IN_SYNC,
     ] as const;
-  const flows = (): readonly Flow[] => {
+  const flows = (): readonly ConntrackFlow[] => {
     const conntrack = openConntrack();
     const found = conntrack
       .flows()

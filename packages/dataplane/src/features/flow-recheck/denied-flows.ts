@@ -1,4 +1,4 @@
-import type { Flow } from "@bulrush/netlink";
+import type { ConntrackFlow } from "@bulrush/netlink";
 import type { FlowEvaluator, Uncertain } from "./flow-evaluator.ts";
 import { isIpvsFlow } from "./ipvs-flow.ts";
 
@@ -22,7 +22,7 @@ export type FlowAction = "keep" | "delete" | "block";
  * does not exceed its destination port. Such a flow is uncertain if it is TCP. Otherwise its entry is deleted, and the
  * next packet in the allowed direction recreates it.
  */
-export function decideAction(flow: Flow, evaluator: FlowEvaluator): FlowAction | Uncertain {
+export function decideAction(flow: ConntrackFlow, evaluator: FlowEvaluator): FlowAction | Uncertain {
   const result = evaluator.evaluate(flow);
   if (result.verdict === "uncertain") return result;
   if (result.verdict === "allow") return "keep";
@@ -37,6 +37,6 @@ export function decideAction(flow: Flow, evaluator: FlowEvaluator): FlowAction |
 }
 
 /** Returns true for an established TCP connection or SCTP association. */
-export function isOpenConnection({ protocol, status, tcp }: Flow): boolean {
+export function isOpenConnection({ protocol, status, tcp }: ConntrackFlow): boolean {
   return (protocol === TCP || protocol === SCTP) && (status & ASSURED) !== 0 && tcp?.isClosed !== true;
 }

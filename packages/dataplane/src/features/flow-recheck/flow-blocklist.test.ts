@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import type { Flow } from "@bulrush/netlink";
+import type { ConntrackFlow } from "@bulrush/netlink";
 import { Transaction } from "@bulrush/nftables";
 import { FakeNft } from "@bulrush/nftables/testing";
 import { FlowBlocklist, type ClockReading } from "./flow-blocklist.ts";
@@ -11,7 +11,7 @@ const clocksAt = (unixMs: number, bootMs = 0): ClockReading => ({
   unixMs: 1_700_000_000_000 + unixMs,
   monotonicMs: unixMs - bootMs,
 });
-const TCP: Flow = {
+const TCP: ConntrackFlow = {
   family: 4,
   protocol: 6,
   original: { source: "192.168.7.2", destination: "10.96.0.1", sourcePort: 40000, destinationPort: 443 },
@@ -103,7 +103,7 @@ it("FlowBlocklist blocks for at most one minute when the clock is set back", () 
 it("FlowBlocklist reports flows over its size limit and ignores flows without ports", () => {
   const nft = new FakeNft();
   const blocklist = new FlowBlocklist();
-  const ping: Flow = {
+  const ping: ConntrackFlow = {
     ...TCP,
     protocol: 1,
     original: { source: "a", destination: "b" },

@@ -1,6 +1,6 @@
 import { maxOf, minOf } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
-import type { Flow } from "@bulrush/netlink";
+import type { ConntrackFlow } from "@bulrush/netlink";
 import { type NftConnection, type NftOperation, type SetShape, type TableRef, Transaction } from "@bulrush/nftables";
 import type { MissingFeatures } from "../../config/kernel-features.ts";
 import { supportedChain } from "../../kernel/nftables/supported-rules.ts";
@@ -64,7 +64,7 @@ const PRIORITY = -5;
  */
 export class FlowBlocklist {
   readonly #expiries: Readonly<Record<Family, Map<string, number>>> = { 4: new Map(), 6: new Map() };
-  readonly #flows = new Map<string, Flow>();
+  readonly #flows = new Map<string, ConntrackFlow>();
   readonly #changed = new Set<Family>();
   /** The families whose table has its set and base chains. It is changed in place, unless the kernel rejects that. */
   readonly #written = new Set<Family>();
@@ -129,7 +129,7 @@ export class FlowBlocklist {
   }
 
   /** Adds flows to the blocklist, ignoring flows without ports. Returns how many exceeded the size limit. */
-  add(flows: readonly Flow[], nowMs: number): number {
+  add(flows: readonly ConntrackFlow[], nowMs: number): number {
     let overflow = 0;
     for (const flow of flows) {
       const { family, original, protocol, reply } = flow;
@@ -165,7 +165,7 @@ export class FlowBlocklist {
   }
 
   /** Unblocks flows that are no longer denied, as of the next {@link write}. Keeps entries from a previous run. */
-  unblockAllowed(isDenied: (flow: Flow) => boolean): void {
+  unblockAllowed(isDenied: (flow: ConntrackFlow) => boolean): void {
     for (const [element, flow] of this.#flows) if (!isDenied(flow)) this.#remove(flow.family, element);
   }
 

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { seededRandom } from "@bulrush/base";
 import { randomDataplaneRule } from "@bulrush/calc/testing";
 import { withIcmp } from "@bulrush/model/testing";
-import type { Flow } from "@bulrush/netlink";
+import type { ConntrackFlow } from "@bulrush/netlink";
 import { CT_STATUS } from "@bulrush/nftables";
 import { type DataplaneRule, LOCAL_NODE_MEMBER, type ToDataplane } from "@bulrush/proto";
 import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
@@ -118,7 +118,7 @@ function randomMessages(): ToDataplane[] {
   ];
 }
 
-function randomFlow(): Flow {
+function randomFlow(): ConntrackFlow {
   const [source, destination, protocol] = [pick(ADDRESSES), pick(ADDRESSES), pick([6, 6, 17, 17, 1, 4])];
   const flow = { family: 4, protocol, status: 0, mark: 0, zone: 0 } as const;
   const reply = { source: destination, destination: source };
@@ -137,7 +137,7 @@ function randomFlow(): Flow {
 }
 
 /** Walks the base chains in the order of their netfilter hooks. */
-function ruleVerdict(rules: PacketEvaluator, { original, protocol, reply, status }: Flow): string {
+function ruleVerdict(rules: PacketEvaluator, { original, protocol, reply, status }: ConntrackFlow): string {
   const [inInterface = "", outInterface = ""] = [PLACES[original.source], PLACES[reply.source]];
   const packet: FirstPacket = {
     ...original,

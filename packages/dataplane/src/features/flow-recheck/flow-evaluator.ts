@@ -1,7 +1,7 @@
 import type { DataplaneState, StateWorkload } from "@bulrush/calc";
 import { must } from "@bulrush/base";
 import { type Family, parseAddress } from "@bulrush/ip";
-import type { Flow } from "@bulrush/netlink";
+import type { ConntrackFlow } from "@bulrush/netlink";
 import type { PolicyID } from "@bulrush/proto";
 import {
   type NodeInterface,
@@ -11,7 +11,7 @@ import {
   type NodePacket,
 } from "@bulrush/verdict/node";
 import type { Interface } from "../../kernel/interfaces.ts";
-import { type HostEndpointMatch, matchHostEndpoints } from "../policy/managers/host-endpoint-match.ts";
+import { type InterfaceAssignment, matchHostEndpoints } from "../policy/managers/host-endpoint-match.ts";
 import { FlowPaths, type Location, type PathInputs } from "./flow-paths.ts";
 import { PodRanges } from "./pod-ranges.ts";
 
@@ -29,7 +29,7 @@ export interface FlowInputs extends PathInputs, Pick<NodeFacts, "ruleLists"> {
   /** Returns the workload with an address behind an interface. Each workload must always be the same object. */
   readonly workloadAt: (interfaceName: string, address: string) => Pick<NodeInterface, "workload" | "isPodBridge">;
   /** Returns whether the flow's source resolved its destination for any of the patterns, or `undefined` if unknown. */
-  readonly isResolved: (flow: Flow, patterns: readonly string[]) => boolean | undefined;
+  readonly isResolved: (flow: ConntrackFlow, patterns: readonly string[]) => boolean | undefined;
 }
 
 /** A verdict that differs between the possibilities that the kernel leaves open. */
@@ -66,7 +66,7 @@ export class FlowEvaluator {
   readonly #inputs: FlowInputs;
   readonly #paths: FlowPaths;
   readonly #nodes: { [F in Family]?: NodeEvaluator } = {};
-  readonly #hostEndpoints: HostEndpointMatch;
+  readonly #hostEndpoints: InterfaceAssignment;
   /** Verdicts by the hash of their key. A string key for each entry of a large table would cost more than decoding it. */
   readonly #verdicts = new Map<number, { readonly fields: KeyFields; readonly result: FlowVerdict }>();
   #podRanges: PodRanges | undefined;
@@ -88,11 +88,11 @@ export class FlowEvaluator {
   }
 
   /** Returns a key that only flows with the same verdict share. It omits the source port unless a rule matches on it. */
-  keyOf(flow: Flow): string {
+  keyOf(flow: ConntrackFlow): string {
     return this.#keyFields(flow).join(" ");
   }
 
-  #keyFields({ family, mark, original, protocol, reply }: Flow): KeyFields {
+  #keyFields({ family, mark, original, protocol, reply }: ConntrackFlow): KeyFields {
     const { destination, destinationPort = -1, icmp, source, sourcePort = 0 } = original;
     const detail = icmp === undefined ? this.#node(family).sourcePortClass(sourcePort) : icmp.type * 256 + icmp.code;
     const port = reply.sourcePort ?? -1;
@@ -100,7 +100,7 @@ export class FlowEvaluator {
   }
 
   /** Returns false for a flow whose first packet no rule sees: a RELATED flow, or one in another zone or IP family. */
-  isFiltered({ family, status, zone }: Flow): boolean {
+  isFiltered({ family, status, zone }: ConntrackFlow): boolean {
     return zone === 0 && (status & EXPECTED) === 0 && (family === 4 || this.#inputs.config.ipv6Support);
   }
 
@@ -113,7 +113,7 @@ export class FlowEvaluator {
   }
 
   /** Returns the verdict of a flow's first packet. */
-  evaluate(flow: Flow): FlowVerdict {
+  evaluate(flow: ConntrackFlow): FlowVerdict {
     if (!this.isFiltered(flow)) return UNFILTERED;
     const fields = this.#keyFields(flow);
     const hash = hashOf(fields);
@@ -126,7 +126,7 @@ export class FlowEvaluator {
 
   /** Like {@link NodeEvaluator.decideEnd}, without caching. Returns `undefined` if the verdict is uncertain. */
   decideEnd(
-    flow: Flow,
+    flow: ConntrackFlow,
     end: "ingress" | "egress",
     pods: KnownPods,
     staged?: ReadonlySet<string>,
@@ -136,7 +136,7 @@ export class FlowEvaluator {
     return result.verdict === "uncertain" ? undefined : result.decisions[0];
   }
 
-  #evaluate(flow: Flow, pods: KnownPods, decide: (packet: NodePacket) => NodeDecision[]): FlowVerdict {
+  #evaluate(flow: ConntrackFlow, pods: KnownPods, decide: (packet: NodePacket) => NodeDecision[]): FlowVerdict {
     let result: FlowVerdict | undefined;
     for (const path of this.#firstPackets(flow, pods)) {
       let hasGuessed = false;
@@ -160,7 +160,7 @@ export class FlowEvaluator {
   }
 
   /** Turns a conntrack entry into its first packet, once for each path that policy can tell apart. */
-  #firstPackets(flow: Flow, pods: KnownPods): Omit<NodePacket, "isResolved">[] {
+  #firstPackets(flow: ConntrackFlow, pods: KnownPods): Omit<NodePacket, "isResolved">[] {
     const { family, original, protocol, reply } = flow;
     const paths = this.#paths;
     const { byInterface } = this.#hostEndpoints;

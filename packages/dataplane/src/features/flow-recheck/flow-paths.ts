@@ -1,5 +1,5 @@
 import type { Family } from "@bulrush/ip";
-import type { Flow, Route, RouteQuery } from "@bulrush/netlink";
+import type { ConntrackFlow, Route, RouteQuery } from "@bulrush/netlink";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import { tunnelDevices } from "../../kernel/interface-names.ts";
 import type { Interface, Interfaces } from "../../kernel/interfaces.ts";
@@ -88,7 +88,7 @@ export class FlowPaths {
    * asymmetric, so they are those of the route back (`reverse`), the one with the destination address and, unless the
    * source is on a local link or behind a tunnel, those with a default route and, with `mayBeTunneled`, the tunnels.
    */
-  arrivals({ family, original }: Flow, reverse: readonly Interface[], mayBeTunneled: boolean): Interface[] {
+  arrivals({ family, original }: ConntrackFlow, reverse: readonly Interface[], mayBeTunneled: boolean): Interface[] {
     const { interfaces, routes } = this.#inputs;
     const back = this.#lookup({ destination: original.source });
     const tunnels = this.#tunnels;
@@ -109,7 +109,11 @@ export class FlowPaths {
    * Returns the interfaces through which the first packet of a flow to another host may have left, given where it came
    * from. Its packet mark is unknown, so every mark that a routing rule matches counts.
    */
-  departures({ family, original, protocol, reply }: Flow, from: Location, mayBePod: boolean): readonly Interface[] {
+  departures(
+    { family, original, protocol, reply }: ConntrackFlow,
+    from: Location,
+    mayBePod: boolean,
+  ): readonly Interface[] {
     const { config, routes } = this.#inputs;
     const { source: destination, sourcePort: port } = reply;
     const marks = (this.#marks[family] ??= [

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
-import type { Flow } from "@bulrush/netlink";
+import type { ConntrackFlow } from "@bulrush/netlink";
 import type { Transaction } from "@bulrush/nftables";
 import type { LocalDataplane } from "../../api/handle.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
@@ -30,7 +30,7 @@ const INITIAL_MESSAGES = [
   IN_SYNC,
 ] as const;
 
-function flow(from: string, to: string, port: number, fields: Partial<Flow> = {}): Flow {
+function flow(from: string, to: string, port: number, fields: Partial<ConntrackFlow> = {}): ConntrackFlow {
   return {
     family: 4,
     protocol: 6,
@@ -75,7 +75,7 @@ describe("flow recheck after an enforcement gap", () => {
   });
 
   it("evaluates a Service flow by its post-DNAT destination", async () => {
-    const service = (port: number): Flow => ({
+    const service = (port: number): ConntrackFlow => ({
       ...flow(REMOTE, "10.96.0.1", 443),
       original: { source: REMOTE, destination: "10.96.0.1", sourcePort: port + 1000, destinationPort: 443 },
       reply: { source: A, destination: REMOTE, sourcePort: port, destinationPort: port + 1000 },
@@ -131,7 +131,7 @@ describe("flow recheck after an enforcement gap", () => {
   });
 
   it("does not block a flow that may be an allowed connection tracked in reverse", async () => {
-    const between = (from: number, to: number, protocol: number): Flow => ({
+    const between = (from: number, to: number, protocol: number): ConntrackFlow => ({
       ...flow(REMOTE, A, to),
       protocol,
       original: { source: REMOTE, destination: A, sourcePort: from, destinationPort: to },

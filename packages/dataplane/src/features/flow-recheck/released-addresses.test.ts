@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
-import type { Flow } from "@bulrush/netlink";
+import type { ConntrackFlow } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
 import type { InspectableDataplane } from "../../api/handle.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
@@ -39,7 +39,7 @@ function notice(state: "owned" | "vacant", address: string): ToDataplane {
 }
 
 /** Returns an established flow to the local pod. */
-function flow(protocol: "tcp" | "udp", source: string): Flow {
+function flow(protocol: "tcp" | "udp", source: string): ConntrackFlow {
   return {
     family: 4,
     protocol: protocol === "tcp" ? 6 : 17,
@@ -225,7 +225,7 @@ describe("released addresses", () => {
 
   describe("of a new pod that another CNI plugin attaches", () => {
     const NEW = "10.65.0.9";
-    const outbound = (protocol: "tcp" | "udp"): Flow => {
+    const outbound = (protocol: "tcp" | "udp"): ConntrackFlow => {
       const { original, reply, ...rest } = flow(protocol, NEW);
       return { ...rest, original: { ...original, destination: X }, reply: { ...reply, source: X } };
     };
@@ -266,7 +266,7 @@ describe("released addresses", () => {
       return hasWaited;
     }
 
-    async function restartWith(tracked: Flow[]): Promise<void> {
+    async function restartWith(tracked: ConntrackFlow[]): Promise<void> {
       await dataplane.stop();
       host.flows.tracked = tracked;
       dataplane = host.start();

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { CidrTrie, formatAddress, isHostCidr, parseAddress, parseCidr } from "@bulrush/ip";
-import type { Flow } from "@bulrush/netlink";
+import type { ConntrackFlow } from "@bulrush/netlink";
 import {
   type DataplaneHostEndpoint,
   type DataplaneWorkloadEndpoint,
@@ -95,7 +95,7 @@ export class RevocationScope {
   }
 
   /** Returns a function that tests whether a flow is in scope. Later changes do not affect it. */
-  matcher(): (flow: Flow) => boolean {
+  matcher(): (flow: ConntrackFlow) => boolean {
     const usesChanged = (profiles: readonly string[], tiers: readonly TierInfo[]): boolean =>
       profiles.some((id) => this.#profiles.has(id)) ||
       (this.#policies.size > 0 &&

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
-import type { Flow } from "@bulrush/netlink";
+import type { ConntrackFlow } from "@bulrush/netlink";
 import { LOCAL_NODE_MEMBER, type ToDataplane } from "@bulrush/proto";
 import type { InspectableDataplane } from "../../api/handle.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
@@ -32,7 +32,7 @@ const INITIAL_MESSAGES = [
 ] as const;
 const UNFRIEND = ipSetDelta("friends", [], [`${FRIEND}/32`]);
 
-function flow(from: string, to: string, sourcePort = 40_000, fields: Partial<Flow> = {}): Flow {
+function flow(from: string, to: string, sourcePort = 40_000, fields: Partial<ConntrackFlow> = {}): ConntrackFlow {
   return {
     family: 4,
     protocol: 6,
@@ -88,7 +88,7 @@ describe("revocation", () => {
 
   it("revokes a pod's BGP connections that leave the pod network, only in BGP mode", async () => {
     const [remotePod, nodeInPodCidr] = ["10.65.1.2", "10.65.1.1"];
-    const to = (destination: string, port: number): Flow =>
+    const to = (destination: string, port: number): ConntrackFlow =>
       flow(A, destination, 40_000, {
         original: { source: A, destination, sourcePort: 40_000, destinationPort: port },
         reply: { source: destination, destination: A, sourcePort: port, destinationPort: 40_000 },

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { HostMetadataUpdate } from "@bulrush/proto";
-import { isWithin } from "../policy/render/without-overlaps.ts";
+import { createCidrTest } from "../policy/render/without-overlaps.ts";
 import { clusterRanges } from "./cluster-ranges.ts";
 
 const DESTINATIONS = ["10.1.2.3", "100.64.0.1", "169.254.169.254", "198.51.100.1", "2001:db8:1::1"];
@@ -12,7 +12,7 @@ function node(hostname: string, ipv4_addr: string, ...pod_cidrs: string[]): Host
 
 /** Returns the destinations that may be in the cluster, as node "a" sees it. */
 function inCluster(nodes: HostMetadataUpdate[], ...podAddresses: string[]): string[] {
-  return DESTINATIONS.filter(isWithin(clusterRanges({ hostname: "a", nodes, pools: [], podAddresses })));
+  return DESTINATIONS.filter(createCidrTest(clusterRanges({ hostname: "a", nodes, pools: [], podAddresses })));
 }
 
 const A = node("a", "192.168.0.1/24", "10.1.1.0/24");

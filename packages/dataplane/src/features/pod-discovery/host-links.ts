@@ -5,7 +5,7 @@ import { isOwnTunnel, isWorkloadInterface } from "../../kernel/interface-names.t
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { RouteAccess } from "../../kernel/kernel.ts";
 import type { PodNetwork } from "../policy/managers/pod-network-manager.ts";
-import { isWithin, withoutOverlaps } from "../policy/render/without-overlaps.ts";
+import { createCidrTest, withoutOverlaps } from "../policy/render/without-overlaps.ts";
 import { singleAddress } from "../routes/kernel-route.ts";
 import { onLinkSubnets } from "./routed-subnets.ts";
 
@@ -148,11 +148,11 @@ export function classifyLinks(evidence: LinkEvidence): PodNetwork {
   const { cniBridges, endpointAddresses, interfaces, links, nodeAddresses, routes, used } = evidence;
   // Calico's pods fail closed by their interface names. If its IPAM ignores the pod CIDRs and no other plugin uses
   // them, they say nothing about pods, and another program's bridge may have the same addresses.
-  const isAllocated = isWithin(evidence.podCidrs);
+  const isAllocated = createCidrTest(evidence.podCidrs);
   const isIgnored = evidence.namedAddresses.some((addresses) => addresses.length > 0 && !addresses.some(isAllocated));
   const podCidrs = isIgnored && !endpointAddresses.some(isAllocated) ? [] : evidence.podCidrs;
   const ranges = [...podCidrs, ...evidence.otherCidrs];
-  const inPodCidr = isWithin(ranges);
+  const inPodCidr = createCidrTest(ranges);
   const addressesOn = ({ index }: Link): string[] => [...(interfaces.byIndex(index)?.addresses ?? [])];
   const isUplink = (link: Link): boolean =>
     routes.defaults.has(link.index) || addressesOn(link).some((address) => nodeAddresses.includes(address));

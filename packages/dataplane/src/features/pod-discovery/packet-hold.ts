@@ -10,7 +10,7 @@ import type { DroppedPacket } from "../policy/drop-watch.ts";
 import type { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
 import { clusterRanges } from "./cluster-ranges.ts";
 import { clearHoldTable, HOLD_QUEUE, type HoldScope, renderHoldTable } from "./hold-table.ts";
-import type { AttachedPod, Discovery } from "./pod-attachments.ts";
+import type { AttachedPod, PodDiscoveryResult } from "./pod-attachments.ts";
 
 /**
  * How long a packet waits for its pod's rules or address before it is dropped. During a rollout, an agent that has only
@@ -57,12 +57,12 @@ interface Held {
  * With the Kubernetes datastore the address is due within moments, so all packets of an unpublished pod wait at first.
  * While the cluster has no policy, every pod is open, and no rule leads to the queue.
  *
- * Invariant: no packet is released between `apply` and `release`, while `#admissions` is ahead of the kernel.
+ * Invariant: no packet is reinjected between `apply` and `reinject`, while `#admissions` is ahead of the kernel.
  */
 export class PacketHold implements Reconciler {
   readonly #host: Host;
   readonly #ruleset: Pick<RulesetManagers, "holdTable" | "pods">;
-  readonly #discover: () => Discovery | undefined;
+  readonly #discover: () => PodDiscoveryResult | undefined;
   readonly #onDrop: (name: DropName, packet: DroppedPacket) => void;
   /** The metadata of each node, and the CIDR of each IP pool. */
   readonly #nodes = new Map<string, HostMetadataUpdate>();
@@ -72,7 +72,7 @@ export class PacketHold implements Reconciler {
   /** Indexes of the interfaces without a pod that sent too many packets. The kernel drops their packets at once. */
   readonly #flooding = new Set<number>();
   #admissions = new Map<number, Admission>();
-  #discovery: Discovery | undefined;
+  #discovery: PodDiscoveryResult | undefined;
   /** Monotonic time at which the table must be rendered again, even if no pod has changed. */
   #renderAtMs = Infinity;
   /** Monotonic time as of which the table was last rendered. */
@@ -80,7 +80,7 @@ export class PacketHold implements Reconciler {
   #statement: QueueStatement | undefined;
   #queue: PacketQueue | undefined;
   #failure: { readonly cause: string; readonly retryAtMs: number } | undefined;
-  /** Schedules releases. The dataplane's applies are throttled, so packets have a timer of their own. */
+  /** Schedules the verdicts. The dataplane's applies are throttled, so packets have a timer of their own. */
   readonly #timer: Alarm;
   #isApplying = false;
 
@@ -91,14 +91,14 @@ export class PacketHold implements Reconciler {
   constructor(
     host: Host,
     ruleset: Pick<RulesetManagers, "holdTable" | "pods">,
-    discover: () => Discovery | undefined,
+    discover: () => PodDiscoveryResult | undefined,
     onDrop: (name: DropName, packet: DroppedPacket) => void,
   ) {
     this.#onDrop = onDrop;
     this.#host = host;
     this.#ruleset = ruleset;
     this.#discover = discover;
-    this.#timer = new Alarm(host.clock, () => this.#releaseDue());
+    this.#timer = new Alarm(host.clock, () => this.#reinjectDue());
   }
 
   onUpdate(message: ToDataplane): void {
@@ -122,27 +122,27 @@ export class PacketHold implements Reconciler {
     if (this.#renderAtMs < Infinity) context.requeueAt(this.#renderAtMs);
   }
 
-  /** Releases the packets that need not wait any longer. Call it after the rules and routes are written. */
-  release(): void {
+  /** Reinjects the packets that need not wait any longer. Call it after the rules and routes are written. */
+  reinject(): void {
     this.#isApplying = false;
-    this.#releaseDue();
+    this.#reinjectDue();
   }
 
   async stop(): Promise<void> {
     this.#timer.cancel();
     // Closing the queue drops its packets. Treat them like those that arrive while no agent runs.
-    const release = (held: Held): void => {
-      const mustDrop = this.#isApplying || this.#planRelease(held).drop !== undefined;
-      held.packet.release(mustDrop ? "drop" : "accept");
+    const reinject = (held: Held): void => {
+      const mustDrop = this.#isApplying || this.#planVerdict(held).drop !== undefined;
+      held.packet.setVerdict(mustDrop ? "drop" : "accept");
     };
-    for (const held of [...this.#held.values()].flat()) release(held);
+    for (const held of [...this.#held.values()].flat()) reinject(held);
     this.#held.clear();
     const queue = this.#queue;
     this.#queue = undefined;
-    await queue?.close((packet) => release({ packet, arrivedAtMs: this.#host.clock.monotonicMs() }));
+    await queue?.close((packet) => reinject({ packet, arrivedAtMs: this.#host.clock.monotonicMs() }));
   }
 
-  #admit(discovery: Discovery, nowMs: number): void {
+  #admit(discovery: PodDiscoveryResult, nowMs: number): void {
     const previous = this.#admissions;
     const admit = (pod: AttachedPod): Admission => {
       // Pods that predate the agent may have connections, which must not stall.
@@ -160,7 +160,7 @@ export class PacketHold implements Reconciler {
       if (this.#admissions.has(index) || !discovery.links.byIndex.has(index)) this.#flooding.delete(index);
   }
 
-  #render({ links, network }: Discovery, context: ApplyContext): void {
+  #render({ links, network }: PodDiscoveryResult, context: ApplyContext): void {
     const { config, endpoints } = this.#host;
     if (endpoints.allowsUnknownPods) return this.#holdNothing();
     const { nowMs } = context;
@@ -257,7 +257,7 @@ export class PacketHold implements Reconciler {
       this.#timer.setFor(clock.monotonicMs());
       return;
     }
-    this.#release(packet, "hold-overflow");
+    this.#reinject(packet, "hold-overflow");
     // Opening a bridge would let all its pods skip the wait.
     const isShared = this.#discovery?.links.byIndex.get(index)?.kind === "bridge";
     if (!packet.isPrerouting || isShared || this.#admissions.has(index) || this.#flooding.has(index)) return;
@@ -266,16 +266,16 @@ export class PacketHold implements Reconciler {
     requestApply();
   }
 
-  #releaseDue(): void {
+  #reinjectDue(): void {
     if (this.#isApplying) return;
     const nowMs = this.#host.clock.monotonicMs();
     let nextMs = Infinity;
     for (const [index, held] of this.#held) {
       const waiting: Held[] = [];
       for (const entry of held) {
-        const { atMs, drop } = this.#planRelease(entry);
+        const { atMs, drop } = this.#planVerdict(entry);
         if (atMs <= nowMs) {
-          this.#release(entry.packet, drop);
+          this.#reinject(entry.packet, drop);
           continue;
         }
         waiting.push(entry);
@@ -287,17 +287,17 @@ export class PacketHold implements Reconciler {
     this.#timer.setFor(nextMs);
   }
 
-  #release(packet: QueuedPacket, drop: DropName | undefined): void {
-    if (drop === undefined) return packet.release("accept");
+  #reinject(packet: QueuedPacket, drop: DropName | undefined): void {
+    if (drop === undefined) return packet.setVerdict("accept");
     const { drops } = this.#host.counters;
     drops[drop] = (drops[drop] ?? 0) + 1;
     const headers = drop === "hold-overflow" ? undefined : readHeaders(packet.bytes);
-    packet.release("drop");
+    packet.setVerdict("drop");
     if (headers) this.#onDrop(drop, { ...headers, inputDevice: packet.inputDevice });
   }
 
   /** Returns when the packet leaves the queue and, unless it is accepted, the name under which it is dropped. */
-  #planRelease({ arrivedAtMs, packet }: Held): { readonly atMs: number; readonly drop?: DropName } {
+  #planVerdict({ arrivedAtMs, packet }: Held): { readonly atMs: number; readonly drop?: DropName } {
     // The last policy was deleted while the packet waited.
     if (this.#host.endpoints.allowsUnknownPods) return { atMs: -Infinity };
     const { destination = "", source = "" } = readHeaders(packet.bytes) ?? {};
@@ -314,7 +314,7 @@ export class PacketHold implements Reconciler {
       // The packet passed its bridge port before the port's addresses were known, and policy goes by its source.
       const isSpoofed = pod.isBridged && !pod.addresses.includes(source);
       if (isSpoofed) return { atMs: -Infinity, drop: "spoofed-source" };
-      // The cluster's ranges are programmed by the apply that ends an unpublished pod's hold. Before it, a released
+      // The cluster's ranges are programmed by the apply that ends an unpublished pod's hold. Before it, a reinjected
       // packet to an external address would be queued again, as if it were for another node.
       const awaitsApply = !pod.isPublished && pod.holdUntilMs > this.#renderedAtMs;
       return { atMs: awaitsApply ? Infinity : pod.holdUntilMs };
@@ -322,7 +322,7 @@ export class PacketHold implements Reconciler {
     const pod = this.#admissions
       .values()
       .find(({ addresses }) => addresses.includes(source) || addresses.includes(destination));
-    // Policy has judged the packet already, so it must not be released for the next pod with the address.
+    // Policy has judged the packet already, so it must not be reinjected for the next pod with the address.
     if (pod === undefined || pod.sinceMs > arrivedAtMs) return { atMs: -Infinity, drop: "unknown-pod" };
     return pod.isPublished ? { atMs: pod.holdUntilMs } : expiry;
   }

@@ -13,7 +13,7 @@ import type { Kernel } from "../../kernel/kernel.ts";
 import type { PodNetwork } from "../policy/managers/pod-network-manager.ts";
 import type { PolicyReconciler } from "../policy/policy-reconciler.ts";
 import { endpointDigest } from "../policy/render/binding-record.ts";
-import { isWithin } from "../policy/render/without-overlaps.ts";
+import { createCidrTest } from "../policy/render/without-overlaps.ts";
 import { singleAddress } from "../routes/kernel-route.ts";
 import { bindEndpoints, type Binding, type Veth } from "./bindings.ts";
 import { classifyLinks, HostLinks, type RouteSummary, summarizeRoutes, verifySummary } from "./host-links.ts";
@@ -62,7 +62,7 @@ export interface AttachedPod {
 }
 
 /** The outcome of one pod discovery. */
-export interface Discovery {
+export interface PodDiscoveryResult {
   readonly links: HostLinks;
   readonly network: PodNetwork;
   readonly pods: readonly AttachedPod[];
@@ -110,7 +110,7 @@ export class PodAttachments implements Reconciler {
   #sandboxes: ReadonlyMap<string, MatchedSandbox> = new Map();
   /** The sandboxes that have an endpoint, by workload key. */
   #sandboxOf: ReadonlyMap<string, MatchedSandbox> = new Map();
-  #discovery: Discovery | undefined;
+  #discovery: PodDiscoveryResult | undefined;
   /** Cached summary of the main routing table; `undefined` while the routes need to be listed again. */
   #routes: RouteSummary | undefined;
   /** Cached routes of the pod bridges, by interface index. */
@@ -129,7 +129,7 @@ export class PodAttachments implements Reconciler {
   }
 
   /** The outcome of the last discovery; `undefined` until the first has succeeded. */
-  get discovery(): Discovery | undefined {
+  get discovery(): PodDiscoveryResult | undefined {
     return this.#discovery;
   }
 
@@ -284,7 +284,7 @@ export class PodAttachments implements Reconciler {
   #adopt(links: HostLinks, kernel: Kernel): void {
     const previous = links.all.some((link) => links.mayCarryPods(link)) ? readPreviousRun(kernel.nft) : undefined;
     if (previous === undefined) return;
-    const inPodCidr = isWithin(this.#node.podCidrs);
+    const inPodCidr = createCidrTest(this.#node.podCidrs);
     for (const { index, kind, name } of links.all) {
       // A bridge in the pod CIDRs needs no record, which would outlast the proof that it is another program's.
       const isGateway =
@@ -534,7 +534,7 @@ export class PodAttachments implements Reconciler {
     return uid !== "" && this.#host.config.kubernetesDatastore;
   }
 
-  #describe(links: HostLinks, network: PodNetwork): Discovery {
+  #describe(links: HostLinks, network: PodNetwork): PodDiscoveryResult {
     const pods = [...this.#pods].flatMap(([key, { addresses, binding, workload }]) => {
       const named = binding.state === "named" ? links.byName.get(workload.endpoint.name) : undefined;
       const index = binding.state === "bound" ? binding.veth.index : named?.index;
@@ -553,7 +553,7 @@ export class PodAttachments implements Reconciler {
     return { links, network, pods };
   }
 
-  #listNotices({ links, network }: Discovery): notice.DelayedNotice[] {
+  #listNotices({ links, network }: PodDiscoveryResult): notice.DelayedNotice[] {
     const { CNIResultDir } = this.#host.config;
     const isBlocked = !this.#host.endpoints.allowsUnknownPods;
     const notices: notice.DelayedNotice[] = [];

@@ -5,7 +5,7 @@ import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { planSync } from "../../kernel/nftables/keep-hooks.ts";
 import { TABLE_NAME } from "../../kernel/nftables/tables.ts";
-import { hasInterfaces, type HostEndpointMatch } from "./managers/host-endpoint-match.ts";
+import { hasInterfaces, type InterfaceAssignment } from "./managers/host-endpoint-match.ts";
 import type { HostEndpointsManager } from "./managers/host-endpoints-manager.ts";
 import { failsafeChains } from "./render/failsafe-chains.ts";
 import { rule } from "./render/layer.ts";
@@ -44,7 +44,7 @@ export class BootGuard implements Reconciler {
   /** The file's content, or undefined if there is no file. */
   #saved: string | undefined;
   /** The match that the file describes. */
-  #savedMatch: HostEndpointMatch | undefined;
+  #savedMatch: InterfaceAssignment | undefined;
   /** The host name under which the file was saved, while it differs from the current one. */
   #otherHostname: string | undefined;
 
@@ -134,7 +134,7 @@ function guardTable({ interfaces, hasWildcard }: Header, config: DataplaneConfig
   return { family: "inet", name: BOOT_TABLE, chains, sets: new Map(), maps: new Map() };
 }
 
-function renderBootGuard({ byInterface, wildcard }: HostEndpointMatch, config: DataplaneConfig): string {
+function renderBootGuard({ byInterface, wildcard }: InterfaceAssignment, config: DataplaneConfig): string {
   const header: Header = {
     hostname: config.FelixHostname,
     interfaces: [...byInterface],

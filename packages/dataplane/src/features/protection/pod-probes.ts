@@ -8,7 +8,7 @@ export interface PodProbe extends Probe {
   readonly pod: ProbeEnd & { readonly hasOwnDevice: boolean };
 }
 
-export interface PodNetwork {
+export interface ProbedNetwork {
   readonly family: Family;
   /** Addresses of the local pods. */
   readonly local: readonly Cidr[];
@@ -24,7 +24,7 @@ export interface PodNetwork {
  * and to and from a remote pod. Addresses outside the cluster are omitted, because a host firewall may restrict them on
  * purpose.
  */
-export function podProbes({ family, local, remote, routes, interfaces }: PodNetwork): PodProbe[] {
+export function podProbes({ family, local, remote, routes, interfaces }: ProbedNetwork): PodProbe[] {
   const table = new CidrTrie<Route>();
   for (const route of routes) {
     const destination = parseCidr(route.destination);

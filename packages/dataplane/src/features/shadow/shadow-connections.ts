@@ -1,7 +1,7 @@
 import { formatList, joinHostPort } from "@bulrush/base";
 import type { DataplaneState } from "@bulrush/calc";
 import { isStaged, policyIdText } from "@bulrush/calc/id-text";
-import type { Flow } from "@bulrush/netlink";
+import type { ConntrackFlow } from "@bulrush/netlink";
 import type { NodeDecision } from "@bulrush/verdict/node";
 import type { DeniedConnection, ShadowReport } from "../../api/shadow-report.ts";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
@@ -47,7 +47,7 @@ export async function shadowConnections(
   return { ...counts, denied, omitted };
 }
 
-function describeFlow({ original, protocol, reply }: Flow): Omit<DeniedConnection, "by"> {
+function describeFlow({ original, protocol, reply }: ConntrackFlow): Omit<DeniedConnection, "by"> {
   const { destination, destinationPort } = original;
   const via = destinationPort === undefined ? destination : joinHostPort(destination, destinationPort);
   return {

@@ -2,7 +2,7 @@ import { setImmediate } from "node:timers/promises";
 import { closing } from "@bulrush/base";
 import type { DataplaneState } from "@bulrush/calc";
 import { policyIdText } from "@bulrush/calc/id-text";
-import { dumpFlows, type Flow, openRouteConnection } from "@bulrush/netlink";
+import { dumpFlows, type ConntrackFlow, openRouteConnection } from "@bulrush/netlink";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import { addressesOf, WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 import { isExcludedInterface, isWorkloadInterface } from "../../kernel/interface-names.ts";
@@ -21,7 +21,7 @@ interface Survey {
   /** Maximum number of distinct connections to visit. */
   readonly limit: number;
   /** Evaluates one connection. Returns false if its verdict is uncertain. */
-  readonly visit: (flow: Flow, evaluator: FlowEvaluator) => boolean;
+  readonly visit: (flow: ConntrackFlow, evaluator: FlowEvaluator) => boolean;
 }
 
 /**
@@ -37,7 +37,7 @@ export async function surveyFlows(
 ): Promise<{ readonly evaluated: number; readonly skipped: number }> {
   using routes = closing(openRouteConnection());
   const evaluator = new FlowEvaluator(inputsOf(state, config, routes));
-  const flows = new Map<string, Flow>();
+  const flows = new Map<string, ConntrackFlow>();
   let evaluated = 0;
   let skipped = 0;
   for (const flow of dumpFlows()) {

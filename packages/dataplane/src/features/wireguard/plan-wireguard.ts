@@ -108,7 +108,7 @@ export function wireguardRule(family: Family, priority: number, table: number, m
 
 /** Returns true if Bulrush or Felix wrote a route in WireGuard's table. `device` is the WireGuard device's index. */
 export function isTunnelRoute(route: Route, device: number | undefined): boolean {
-  return isOwnRoute(route) || route.type === "throw" || (device !== undefined && route.device === device);
+  return isWireguardRoute(route) || route.type === "throw" || (device !== undefined && route.device === device);
 }
 
 /** Returns true if a rule matches only on the absence of a single mark bit, as those of Bulrush and Felix do. */
@@ -152,7 +152,7 @@ export function planLeftovers(currentRule: RoutingRule, actual: readonly Routing
   };
 }
 
-export function isOwnRoute({ protocol }: Route): boolean {
+export function isWireguardRoute({ protocol }: Route): boolean {
   return protocol === OWN_PROTOCOL;
 }
 

@@ -21,7 +21,7 @@ import type { TunnelFault, TunnelState } from "../overlay/tunnel-check.ts";
 import type { Underlay } from "../overlay/underlay.ts";
 import {
   hasPrivateKey,
-  isOwnRoute,
+  isWireguardRoute,
   isSameRule,
   isTunnelRoute,
   isTunnelRule,
@@ -340,7 +340,7 @@ export class WireguardDeviceManager implements Reconciler {
     const { access } = sync;
     const family = this.#family;
     const { ownTable, rules, tables } = planLeftovers(this.#desiredRule(), rulesOf(access, family));
-    const routesOf = (table: number): Route[] => access.routes({ family, table }).filter(isOwnRoute);
+    const routesOf = (table: number): Route[] => access.routes({ family, table }).filter(isWireguardRoute);
     const routes = tables.flatMap(routesOf);
     const routedDevices = new Set(
       [...routes, ...(ownTable === undefined ? [] : routesOf(ownTable))].map(({ device }) => device),

@@ -15,10 +15,10 @@ export function stageLargeSets(transaction: Transaction): Transaction[] {
   const stages = new Map<string, Transaction>();
   for (const operation of operations) {
     if (operation.kind === "delete-set" || operation.kind === "delete-map")
-      deleted.add(setKey(operation, operation.kind === "delete-set" ? operation.set : operation.map));
+      deleted.add(stagedSetKey(operation, operation.kind === "delete-set" ? operation.set : operation.map));
     if (operation.kind !== "add-set" && operation.kind !== "add-elements") continue;
     const { set, table } = operation;
-    const key = setKey(operation, set.name);
+    const key = stagedSetKey(operation, set.name);
     if (operation.kind === "add-set") created.add(key);
     else if (operation.elements.length >= LARGE_SET_ELEMENTS && created.has(key) && !deleted.has(key)) {
       // A table is added only once. If another process then deletes it, the later stages must fail.
@@ -30,7 +30,7 @@ export function stageLargeSets(transaction: Transaction): Transaction[] {
     operation.kind === "add-table"
       ? operation.dormant === undefined && !newTables.has(tableKey(operation))
       : (operation.kind === "add-set" || operation.kind === "add-elements") &&
-        stages.has(setKey(operation, operation.set.name)),
+        stages.has(stagedSetKey(operation, operation.set.name)),
   );
   return [...stages.values(), rest];
 }
@@ -49,13 +49,14 @@ export function stageIntervalSets(transaction: Transaction): Transaction[] {
   const deleted = new Set<string>();
   const created = new Set<string>();
   for (const operation of operations) {
-    if (operation.kind === "delete-set") deleted.add(setKey(operation, operation.set));
-    else if (operation.kind === "add-set" && operation.set.interval) created.add(setKey(operation, operation.set.name));
+    if (operation.kind === "delete-set") deleted.add(stagedSetKey(operation, operation.set));
+    else if (operation.kind === "add-set" && operation.set.interval)
+      created.add(stagedSetKey(operation, operation.set.name));
   }
   const isFirstStage = (operation: NftOperation): boolean => {
     if (operation.kind === "add-table") return true;
     if (operation.kind !== "add-set" && operation.kind !== "add-elements") return false;
-    const key = setKey(operation, operation.set.name);
+    const key = stagedSetKey(operation, operation.set.name);
     return created.has(key) && !deleted.has(key);
   };
   const [firstStage, rest] = transaction.partition(isFirstStage);
@@ -80,8 +81,9 @@ export function stageDomainSet(transaction: Transaction): Transaction[] {
   if (tables.size === 0 || recreatedTables(operations).size > 0) return [transaction];
   const deleted = new Set<string>();
   for (const operation of operations) {
-    if (operation.kind === "delete-set") deleted.add(setKey(operation, operation.set));
-    else if (createsTimeoutSet(operation) && deleted.has(setKey(operation, operation.set.name))) return [transaction];
+    if (operation.kind === "delete-set") deleted.add(stagedSetKey(operation, operation.set));
+    else if (createsTimeoutSet(operation) && deleted.has(stagedSetKey(operation, operation.set.name)))
+      return [transaction];
   }
   const isFirstStage = (operation: NftOperation): boolean => {
     if (!tables.has(tableKey(operation))) return false;
@@ -106,7 +108,7 @@ function tableKey({ table }: NftOperation): string {
   return `${table.family} ${table.name}`;
 }
 
-export function setKey({ table }: NftOperation, name: string): string {
+export function stagedSetKey({ table }: NftOperation, name: string): string {
   return `${table.family} ${name}`;
 }
 

@@ -1,6 +1,6 @@
 import { planTable, type TableReadback, type TableRef, type TableState, Transaction } from "@bulrush/nftables";
 import { planCreation } from "./keep-hooks.ts";
-import { setKey } from "./stage-transaction.ts";
+import { stagedSetKey } from "./stage-transaction.ts";
 import { isDomainUpdateChain } from "./tables.ts";
 
 /** The name suffix of the standby table, which enforces policy while the primary table is rebuilt. */
@@ -74,7 +74,9 @@ export function planDeletion(tables: readonly TableRef[]): Transaction {
 export function recreatesIntervalSet({ operations }: Transaction): boolean {
   const deleted = new Set<string>();
   return operations.some((operation) => {
-    if (operation.kind === "delete-set") deleted.add(setKey(operation, operation.set));
-    return operation.kind === "add-set" && operation.set.interval && deleted.has(setKey(operation, operation.set.name));
+    if (operation.kind === "delete-set") deleted.add(stagedSetKey(operation, operation.set));
+    return (
+      operation.kind === "add-set" && operation.set.interval && deleted.has(stagedSetKey(operation, operation.set.name))
+    );
   });
 }

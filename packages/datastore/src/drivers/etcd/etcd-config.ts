@@ -1,5 +1,5 @@
 import { badConfig, type Env, isTrue, omitUndefined, readVariable } from "../../api/environment.ts";
-import { type Endpoint, parseEndpoint } from "./client/endpoint.ts";
+import { type EtcdEndpoint, parseEndpoint } from "./client/endpoint.ts";
 
 /** Connection settings for etcd. {@link validateEtcdConfig} rejects invalid combinations. */
 export interface EtcdDatastoreConfig {
@@ -28,7 +28,7 @@ export interface EtcdDatastoreConfig {
   /** Maximum items per list page. Defaults to 500. */
   readonly pageItems?: number;
   /** Receives all members before each connection, which waits for the result. */
-  readonly onServers?: (servers: readonly Endpoint[]) => Promise<void>;
+  readonly onServers?: (servers: readonly EtcdEndpoint[]) => Promise<void>;
 }
 
 /**

@@ -20,14 +20,14 @@ import { Semaphore } from "../common/semaphore.ts";
 import { ALLOW_PROFILE } from "../common/allow-profile.ts";
 import type { DatastoreContext } from "../../api/context.ts";
 import { EtcdClient } from "./client/etcd-client.ts";
-import { type Event, EVENT_DELETE, type KeyValue, type ResponseHeader } from "./client/messages.ts";
+import { type Event, EVENT_DELETE, type EtcdKeyValue, type ResponseHeader } from "./client/messages.ts";
 import { RANGE } from "./client/rpc.ts";
 import { validateEtcdConfig, type EtcdDatastoreConfig } from "./etcd-config.ts";
 import { EtcdWatch } from "./etcd-watch.ts";
 import { type KeyRange, parseResourceKey, rangeOf } from "./key-layout.ts";
 import { rangePages } from "./range-pages.ts";
 import { readItem } from "./read-item.ts";
-import { formatRevision, parseRevision, type ClusterRevision } from "./revision.ts";
+import { formatRevision, parseEtcdRevision, type ClusterRevision } from "./revision.ts";
 
 /** The longest silence after which a watch sends a progress request. */
 const MAX_WATCH_IDLE_MS = 0.8 * PROXY_IDLE_TIMEOUT_MS;
@@ -96,7 +96,7 @@ export class EtcdDriver implements DatastoreDriver {
     await pacer.wait(signal);
     const idleMs = Math.min(this.#config.watchIdleMs ?? Infinity, MAX_WATCH_IDLE_MS);
     const { watchResponseTimeoutMs: responseTimeoutMs = DEFAULT_WATCH_RESPONSE_TIMEOUT_MS } = this.#config;
-    const from = parseRevision(request.revision);
+    const from = parseEtcdRevision(request.revision);
     try {
       const watch = await EtcdWatch.open({
         client: this.#client,
@@ -166,13 +166,13 @@ export class EtcdDriver implements DatastoreDriver {
     });
   }
 
-  #itemOf(kind: DatastoreKind, entry: KeyValue): Item | undefined {
+  #itemOf(kind: DatastoreKind, entry: EtcdKeyValue): Item | undefined {
     const item = readItem(kind, entry);
     if (item === undefined) this.#skip(kind, entry);
     return item;
   }
 
-  #skip(kind: DatastoreKind, { key }: KeyValue): void {
+  #skip(kind: DatastoreKind, { key }: EtcdKeyValue): void {
     this.#skipped.add(kind, kind, `Invalid etcd key for this kind: ${key.toString("utf8").slice(0, 300)}`);
   }
 
@@ -191,7 +191,7 @@ export class EtcdDriver implements DatastoreDriver {
   }
 
   /** A separate method, because a closure in `#eventOf` would retain etcd's response. */
-  #valueReader(kind: DatastoreKind, path: string, revisions: Omit<KeyValue, "key" | "value">): EncodedItem["read"] {
+  #valueReader(kind: DatastoreKind, path: string, revisions: Omit<EtcdKeyValue, "key" | "value">): EncodedItem["read"] {
     return (value) =>
       must(this.#itemOf(kind, { ...revisions, key: Buffer.from(path), value }), "the item of a valid key");
   }

@@ -6,7 +6,7 @@ import type { ListPage, WatchEvent } from "../../api/driver.ts";
 import { datastoreCodeOf } from "../../api/errors.ts";
 import { ALL_WATCHES, type Event, EVENT_DELETE } from "./client/messages.ts";
 import { EtcdDriver } from "./etcd-driver.ts";
-import { parseRevision } from "./revision.ts";
+import { parseEtcdRevision } from "./revision.ts";
 import { CLUSTER_ID, header, ScriptedEtcd, type ScriptedWatch, type Script } from "./testing/scripted-etcd.ts";
 
 const NEVER = new AbortController().signal;
@@ -75,7 +75,7 @@ function formatEvents(events: readonly WatchEvent[] | undefined): string {
   return (events ?? [])
     .map((event) => {
       if (event.type === "error") return `error ${datastoreCodeOf(event.error)}`;
-      const parsed = parseRevision(event.revision ?? "");
+      const parsed = parseEtcdRevision(event.revision ?? "");
       assert.equal(parsed.clusterId, CLUSTER_ID);
       return event.type === "bookmark"
         ? `bookmark ${parsed.revision}`

@@ -2,12 +2,7 @@ import type { CancelTimer, Clock } from "@bulrush/base";
 import type { WatchEvent, WatchRequest, WatchStream } from "../../api/driver.ts";
 import { DatastoreError, type DatastoreErrorCode } from "../../api/errors.ts";
 import type { EtcdClient, OpenWatch } from "./client/etcd-client.ts";
-import {
-  ALL_WATCHES,
-  type Event,
-  type WatchRequest as EtcdWatchRequest,
-  type WatchResponse,
-} from "./client/messages.ts";
+import { ALL_WATCHES, type Event, type EtcdWatchRequest, type WatchResponse } from "./client/messages.ts";
 import { RANGE, WATCH } from "./client/rpc.ts";
 import { codeForMessage, isMemberUnavailable, rpcError } from "./client/rpc-error.ts";
 import type { KeyRange } from "./key-layout.ts";

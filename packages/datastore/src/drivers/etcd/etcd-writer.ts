@@ -9,20 +9,20 @@ import { compareStored, type DatastoreWriter, type StoredListRequest, type Store
 import { DatastoreError, type DatastoreErrorCode } from "../../api/errors.ts";
 import { EtcdClient } from "./client/etcd-client.ts";
 import {
-  type Compare,
+  type EtcdCompare,
   COMPARE_EQUAL,
   COMPARE_GREATER,
-  type KeyValue,
+  type EtcdKeyValue,
   type RequestOp,
   TARGET_MOD,
   TARGET_VERSION,
 } from "./client/messages.ts";
 import { RANGE, TXN } from "./client/rpc.ts";
 import { validateEtcdConfig, type EtcdDatastoreConfig } from "./etcd-config.ts";
-import { type KeyRange, keyOf, LEGACY_VERSION_KEY, parseResourceKey, rangeOf } from "./key-layout.ts";
+import { type KeyRange, etcdKeyOf, LEGACY_VERSION_KEY, parseResourceKey, rangeOf } from "./key-layout.ts";
 import { rangePages } from "./range-pages.ts";
-import { readStored, describeMalformed } from "./read-item.ts";
-import { writeValue } from "./write-value.ts";
+import { readEtcdEntry, describeMalformed } from "./read-item.ts";
+import { serializeEtcdValue } from "./write-value.ts";
 
 const PAGE_ITEMS = 500;
 
@@ -87,7 +87,7 @@ export class EtcdWriter implements DatastoreWriter {
     const existing = await this.#find(kind, id, signal);
     const precondition = compareRevision(id, existing, revision);
     const { key, create_revision } = precondition.entry;
-    const replaced = readStored(kind, precondition.entry);
+    const replaced = readEtcdEntry(kind, precondition.entry);
     const { uid, creationTimestamp } = replaced?.metadata ?? {};
     // Preserve the stored status if the update omits it, because another component owns the status.
     const status = resource.status ?? replaced?.status;
@@ -124,9 +124,9 @@ export class EtcdWriter implements DatastoreWriter {
     kind: DatastoreKind,
     { namespace, name }: ResourceId,
     signal: AbortSignal,
-  ): Promise<KeyValue | undefined> {
-    const matchesName = (entry: KeyValue): boolean => {
-      const found = readStored(kind, entry);
+  ): Promise<EtcdKeyValue | undefined> {
+    const matchesName = (entry: EtcdKeyValue): boolean => {
+      const found = readEtcdEntry(kind, entry);
       if (found !== undefined) return found.metadata.name === name;
       // The etcd value is malformed, so take the resource name from the key.
       return names.includes(parseResourceKey(kind, entry.key.toString("utf8"))?.name ?? "");
@@ -142,16 +142,16 @@ export class EtcdWriter implements DatastoreWriter {
     return undefined;
   }
 
-  async #entries(range: KeyRange, signal: AbortSignal): Promise<readonly KeyValue[]> {
+  async #entries(range: KeyRange, signal: AbortSignal): Promise<readonly EtcdKeyValue[]> {
     if (range.end === undefined) return (await this.#client.call(RANGE, { key: Buffer.from(range.key) }, signal)).kvs;
-    const all: KeyValue[] = [];
+    const all: EtcdKeyValue[] = [];
     for await (const { entries } of rangePages(this.#client, range, { signal, pageItems: this.#config.pageItems }))
       pushAll(all, entries);
     return all;
   }
 
   /** Runs a transaction and returns its revision, or undefined if the comparison failed. */
-  async #write(compare: Compare, request: RequestOp, signal: AbortSignal): Promise<bigint | undefined> {
+  async #write(compare: EtcdCompare, request: RequestOp, signal: AbortSignal): Promise<bigint | undefined> {
     const txn = { compare: [compare], success: [request] };
     const { succeeded, header } = await this.#client.call(TXN, txn, signal);
     return succeeded ? (header?.revision ?? 0n) : undefined;
@@ -186,7 +186,7 @@ function errorFor(id: ResourceId, code: DatastoreErrorCode, message: string): Da
 }
 
 function mustKeyOf(kind: DatastoreKind, id: ResourceId, resource: Resource): Buffer {
-  const key = keyOf(kind, id, resource.spec);
+  const key = etcdKeyOf(kind, id, resource.spec);
   if (key !== undefined) return Buffer.from(key);
   throw errorFor(id, "DATASTORE_INVALID", "cannot build an etcd key from the name (or spec.node and spec.cidr)");
 }
@@ -198,7 +198,7 @@ function serialize(
   systemMetadata: { readonly uid: string | undefined; readonly creationTimestamp: string | undefined },
 ): Buffer {
   const defaulted = withWriteDefaults(resource);
-  return writeValue(kind, {
+  return serializeEtcdValue(kind, {
     ...defaulted,
     metadata: { ...defaulted.metadata, ...systemMetadata } as Resource["metadata"],
   });
@@ -212,9 +212,9 @@ function serialize(
  */
 function compareRevision(
   id: ResourceId,
-  entry: KeyValue | undefined,
+  entry: EtcdKeyValue | undefined,
   revision: string | undefined,
-): { readonly entry: KeyValue; readonly compare: Compare } {
+): { readonly entry: EtcdKeyValue; readonly compare: EtcdCompare } {
   if (entry === undefined) throw errorFor(id, "DATASTORE_NOT_FOUND", "does not exist");
   const { key, mod_revision } = entry;
   if (revision === undefined)
@@ -224,12 +224,12 @@ function compareRevision(
   return { entry, compare: { result: COMPARE_EQUAL, target: TARGET_MOD, key, mod_revision } };
 }
 
-function storedOf(kind: DatastoreKind, entry: KeyValue): StoredResource | undefined {
-  const resource = readStored(kind, entry);
+function storedOf(kind: DatastoreKind, entry: EtcdKeyValue): StoredResource | undefined {
+  const resource = readEtcdEntry(kind, entry);
   return resource && { resource, revision: String(entry.mod_revision) };
 }
 
-function mustStored(id: ResourceId, kind: DatastoreKind, entry: KeyValue): StoredResource {
+function mustStored(id: ResourceId, kind: DatastoreKind, entry: EtcdKeyValue): StoredResource {
   const stored = storedOf(kind, entry);
   if (stored !== undefined) return stored;
   throw errorFor(id, "DATASTORE_INVALID", "the written value cannot be parsed");

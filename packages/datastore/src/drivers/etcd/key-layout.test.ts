@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { DatastoreKind } from "@bulrush/model";
 import { DATASTORE_KINDS } from "@bulrush/model/testing";
-import { keyOf, type NamespacedName, parseResourceKey, rangeOf } from "./key-layout.ts";
+import { etcdKeyOf, type NamespacedName, parseResourceKey, rangeOf } from "./key-layout.ts";
 
 const V3 = "/calico/resources/v3/projectcalico.org";
 
@@ -52,7 +52,7 @@ const KEYS: readonly (readonly [DatastoreKind, NamespacedName, key: string, spec
 
 for (const [kind, id, key, spec = {}] of KEYS) {
   test(`keyOf() and parseResourceKey() round-trip ${key}`, () => {
-    assert.equal(keyOf(kind, id, spec), key);
+    assert.equal(etcdKeyOf(kind, id, spec), key);
     assert.deepEqual(parseResourceKey(kind, key), id);
     const range = rangeOf(kind);
     assert.ok(range !== undefined);
@@ -99,10 +99,13 @@ for (const [kind, key] of INVALID_KEYS) {
 }
 
 test("keyOf() returns undefined for a name that does not round-trip", () => {
-  assert.equal(keyOf("Node", { namespace: "", name: "a/b" }, {}), undefined);
-  assert.equal(keyOf("Node", { namespace: "", name: "" }, {}), undefined);
-  assert.equal(keyOf("NetworkPolicy", { namespace: "a/b", name: "c" }, {}), undefined);
-  assert.equal(keyOf("BlockAffinity", { namespace: "", name: "x" }, { node: "a/b", cidr: "10.0.0.0/26" }), undefined);
-  assert.equal(keyOf("BlockAffinity", { namespace: "", name: "x" }, {}), undefined);
-  assert.equal(keyOf("IPAMConfig", { namespace: "", name: "other" }, {}), undefined);
+  assert.equal(etcdKeyOf("Node", { namespace: "", name: "a/b" }, {}), undefined);
+  assert.equal(etcdKeyOf("Node", { namespace: "", name: "" }, {}), undefined);
+  assert.equal(etcdKeyOf("NetworkPolicy", { namespace: "a/b", name: "c" }, {}), undefined);
+  assert.equal(
+    etcdKeyOf("BlockAffinity", { namespace: "", name: "x" }, { node: "a/b", cidr: "10.0.0.0/26" }),
+    undefined,
+  );
+  assert.equal(etcdKeyOf("BlockAffinity", { namespace: "", name: "x" }, {}), undefined);
+  assert.equal(etcdKeyOf("IPAMConfig", { namespace: "", name: "other" }, {}), undefined);
 });

@@ -104,7 +104,7 @@ export function parseResourceKey(kind: DatastoreKind, path: string): NamespacedN
  * Returns the etcd key of a resource, or undefined if no valid key can be built. A BlockAffinity's key derives from its
  * `spec` instead of its name.
  */
-export function keyOf(kind: DatastoreKind, { namespace, name }: NamespacedName, spec: unknown): string | undefined {
+export function etcdKeyOf(kind: DatastoreKind, { namespace, name }: NamespacedName, spec: unknown): string | undefined {
   switch (kind) {
     case "IPAMBlock": {
       const cidr = nameToCidr(name);

@@ -1,9 +1,9 @@
 import { status } from "@grpc/grpc-js";
 import { DatastoreError } from "../../api/errors.ts";
 import type { EtcdClient } from "./client/etcd-client.ts";
-import type { KeyValue, RangeResponse, ResponseHeader } from "./client/messages.ts";
+import type { EtcdKeyValue, RangeResponse, ResponseHeader } from "./client/messages.ts";
 import { RANGE } from "./client/rpc.ts";
-import { statusOf } from "./client/rpc-error.ts";
+import { grpcStatusOf } from "./client/rpc-error.ts";
 import type { KeyRange } from "./key-layout.ts";
 
 const DEFAULT_PAGE_ITEMS = 500;
@@ -14,7 +14,7 @@ const DEFAULT_PAGE_ITEMS = 500;
 const SMALL_PAGE_BYTES = 1024 * 1024;
 
 export interface RangePage {
-  readonly entries: readonly KeyValue[];
+  readonly entries: readonly EtcdKeyValue[];
   /** The cluster ID and revision of the list, identical on every page. */
   readonly header: ResponseHeader;
 }
@@ -68,5 +68,5 @@ export async function* rangePages(
 /** Returns true if gRPC rejected the response for exceeding the message size limit. */
 function isTooBig(error: unknown): boolean {
   const { cause } = error as { readonly cause?: unknown };
-  return statusOf(cause) === status.RESOURCE_EXHAUSTED && /larger than max/.test((cause as Error).message);
+  return grpcStatusOf(cause) === status.RESOURCE_EXHAUSTED && /larger than max/.test((cause as Error).message);
 }

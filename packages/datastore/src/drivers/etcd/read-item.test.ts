@@ -3,14 +3,14 @@ import { test } from "node:test";
 import type { DatastoreKind, Resource } from "@bulrush/model";
 import { DATASTORE_KINDS } from "@bulrush/model/testing";
 import fc from "fast-check";
-import type { KeyValue } from "./client/messages.ts";
-import { keyOf, rangeOf } from "./key-layout.ts";
-import { readItem, readStored } from "./read-item.ts";
-import { writeValue } from "./write-value.ts";
+import type { EtcdKeyValue } from "./client/messages.ts";
+import { etcdKeyOf, rangeOf } from "./key-layout.ts";
+import { readItem, readEtcdEntry } from "./read-item.ts";
+import { serializeEtcdValue } from "./write-value.ts";
 
 const V3 = "/calico/resources/v3/projectcalico.org";
 
-function entry(key: string, value: unknown): KeyValue {
+function entry(key: string, value: unknown): EtcdKeyValue {
   const text = typeof value === "string" ? value : JSON.stringify(value);
   return { key: Buffer.from(key), value: Buffer.from(text), create_revision: 3n, mod_revision: 7n };
 }
@@ -96,7 +96,7 @@ for (const [title, value, field] of MALFORMED) {
     assert.equal(item?.name, "p");
     assert.equal(item?.issues?.[0]?.severity, "error");
     assert.ok(item?.issues?.[0]?.path.join(".").startsWith(field));
-    assert.equal(readStored("NetworkPolicy", entry(`${V3}/networkpolicies/ns/p`, value)), undefined);
+    assert.equal(readEtcdEntry("NetworkPolicy", entry(`${V3}/networkpolicies/ns/p`, value)), undefined);
   });
 }
 
@@ -170,7 +170,7 @@ for (const [kind, key, value, name, spec] of IPAM) {
     assert.equal(item?.name, name);
     assert.deepEqual(item?.value?.spec, spec);
     assert.ok(item?.value !== undefined);
-    const written = JSON.parse(writeValue(kind, item.value).toString()) as unknown;
+    const written = JSON.parse(serializeEtcdValue(kind, item.value).toString()) as unknown;
     assert.deepEqual(written, value === "" ? { state: "" } : JSON.parse(value));
   });
 }
@@ -182,7 +182,7 @@ test("writeValue() omits server-managed fields and records the policy name in an
     metadata: { name: "g", uid: "u", resourceVersion: "9", managedFields: [{}], annotations: { own: "x" } },
     spec: {},
   } as Resource;
-  assert.deepEqual(JSON.parse(writeValue("GlobalNetworkPolicy", resource).toString()), {
+  assert.deepEqual(JSON.parse(serializeEtcdValue("GlobalNetworkPolicy", resource).toString()), {
     apiVersion: "projectcalico.org/v3",
     kind: "GlobalNetworkPolicy",
     metadata: { name: "g", uid: "u", annotations: { own: "x", "projectcalico.org/metadata": '{"name":"g"}' } },
@@ -205,7 +205,7 @@ test("writeValue() and readStored() round-trip every non-IPAM kind", () => {
       const id = [
         { namespace: "ns", name },
         { namespace: "", name },
-      ].find((candidate) => keyOf(kind, candidate, {}) !== undefined);
+      ].find((candidate) => etcdKeyOf(kind, candidate, {}) !== undefined);
       assert.ok(id !== undefined);
       const { namespace } = id;
       const metadata = { name, ...(namespace !== "" && { namespace }), labels };
@@ -215,8 +215,8 @@ test("writeValue() and readStored() round-trip every non-IPAM kind", () => {
         metadata,
         spec: { ...spec, types: ["Egress"] },
       };
-      const stored = entry(keyOf(kind, id, {}) ?? "", writeValue(kind, resource).toString());
-      const read = readStored(kind, stored);
+      const stored = entry(etcdKeyOf(kind, id, {}) ?? "", serializeEtcdValue(kind, resource).toString());
+      const read = readEtcdEntry(kind, stored);
       assert.deepEqual(read, { ...resource, metadata: { ...metadata, resourceVersion: "7" } });
     }),
   );

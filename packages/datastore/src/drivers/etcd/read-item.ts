@@ -20,7 +20,7 @@ import { withStoredTypes } from "../../api/stored-types.ts";
 import { withoutNulls } from "../../api/without-nulls.ts";
 import { parseMetadataAnnotation } from "../../manifest/crd-codec.ts";
 import { salvagePolicy } from "../../manifest/salvage.ts";
-import type { KeyValue } from "./client/messages.ts";
+import type { EtcdKeyValue } from "./client/messages.ts";
 import { isIpamKind, readIpamSpec } from "./ipam-spec.ts";
 import { parseResourceKey, type NamespacedName } from "./key-layout.ts";
 
@@ -28,7 +28,7 @@ import { parseResourceKey, type NamespacedName } from "./key-layout.ts";
  * Converts an etcd entry to an item, with defaults applied. Returns undefined if the key is invalid for the kind. A
  * malformed value produces an item with issues and no value. Never throws.
  */
-export function readItem(kind: DatastoreKind, entry: KeyValue): Item | undefined {
+export function readItem(kind: DatastoreKind, entry: EtcdKeyValue): Item | undefined {
   const path = entry.key.toString("utf8");
   const id = parseResourceKey(kind, path);
   if (id === undefined) return undefined;
@@ -46,14 +46,14 @@ export function readItem(kind: DatastoreKind, entry: KeyValue): Item | undefined
 }
 
 /** Parses an etcd entry into a resource without applying defaults. Returns undefined if the entry is malformed. */
-export function readStored(kind: DatastoreKind, entry: KeyValue): Resource | undefined {
+export function readEtcdEntry(kind: DatastoreKind, entry: EtcdKeyValue): Resource | undefined {
   const path = entry.key.toString("utf8");
   const id = parseResourceKey(kind, path);
   return id && readValue(kind, path, id, entry).value;
 }
 
 /** Returns a one-line explanation of why `readStored` rejected an entry. */
-export function describeMalformed(kind: DatastoreKind, entry: KeyValue): string {
+export function describeMalformed(kind: DatastoreKind, entry: EtcdKeyValue): string {
   const path = entry.key.toString("utf8");
   const id = parseResourceKey(kind, path);
   const issue = id && readValue(kind, path, id, entry).issues[0];
@@ -66,7 +66,7 @@ interface ParsedValue {
   readonly issues: readonly Issue[];
 }
 
-function readValue(kind: DatastoreKind, path: string, id: NamespacedName, entry: KeyValue): ParsedValue {
+function readValue(kind: DatastoreKind, path: string, id: NamespacedName, entry: EtcdKeyValue): ParsedValue {
   const text = entry.value.toString("utf8");
   let object: unknown;
   try {

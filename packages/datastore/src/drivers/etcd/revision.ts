@@ -16,7 +16,7 @@ export function formatRevision(revision: bigint, header: ResponseHeader | undefi
 }
 
 /** Parses `REVISION[@CLUSTER_ID]`. Returns revision 0 for empty or invalid input. */
-export function parseRevision(text: string): ClusterRevision {
+export function parseEtcdRevision(text: string): ClusterRevision {
   const [, revision = "0", cluster] = /^(\d+)(?:@([0-9a-f]+))?$/.exec(text) ?? [];
   return { revision: BigInt(revision), clusterId: cluster === undefined ? undefined : BigInt(`0x${cluster}`) };
 }

@@ -3,7 +3,7 @@ import { hasOriginalName, METADATA_ANNOTATION } from "../../api/original-name.ts
 import { isIpamKind, writeIpamValue } from "./ipam-spec.ts";
 
 /** Serializes a resource to its etcd value, omitting `resourceVersion` and `managedFields`. */
-export function writeValue(kind: DatastoreKind, resource: Resource): Buffer {
+export function serializeEtcdValue(kind: DatastoreKind, resource: Resource): Buffer {
   return Buffer.from(JSON.stringify(isIpamKind(kind) ? writeIpamValue(kind, resource.spec) : writeResource(resource)));
 }
 

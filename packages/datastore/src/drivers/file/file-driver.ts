@@ -5,7 +5,7 @@ import {
   boundedProblems,
   type ConvertedItem,
   formatProblem,
-  identityOf,
+  resourceIdentity,
   keepsLastGood,
   type ManifestResource,
   mergeManifests,
@@ -209,10 +209,10 @@ export class FileDriver implements DatastoreDriver {
     const hasErrors = parsed.problems.some(({ severity }) => severity === "error");
     const saved = hasErrors || parsed.resources.some(isInvalid) ? this.#saved.get(file.path) : [];
     // Of two definitions, the first is in effect.
-    const missing = new Map(saved.toReversed().map((entry) => [identityOf(entry.resource), entry]));
+    const missing = new Map(saved.toReversed().map((entry) => [resourceIdentity(entry.resource), entry]));
     const versions = parsed.resources.map((written) => {
-      const earlier = missing.get(identityOf(written.resource));
-      missing.delete(identityOf(written.resource));
+      const earlier = missing.get(resourceIdentity(written.resource));
+      missing.delete(resourceIdentity(written.resource));
       return { written, used: earlier && isInvalid(written) && !isInvalid(earlier) ? earlier : written };
     });
     const kept = hasErrors ? [...missing.values()].reverse() : [];

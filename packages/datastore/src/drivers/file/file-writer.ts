@@ -7,7 +7,7 @@ import { datastoreCodeOf } from "../../api/errors.ts";
 import type { DatastoreWriter, StoredListRequest, StoredResource } from "../../api/writer.ts";
 import { DEFAULT_MAX_FILE_BYTES, DEFAULT_MAX_FILES } from "../../manifest/read-file.ts";
 import { DirectoryIndex } from "./write/directory-index.ts";
-import { acquireLock, type FileLock, removeLeftovers } from "./write/file-lock.ts";
+import { acquireLock, type FileLock, removeTemporaryFiles } from "./write/file-lock.ts";
 import { asWriteError } from "./write/stored.ts";
 import { WriteSession } from "./write/write-session.ts";
 
@@ -132,7 +132,7 @@ export class FileWriter implements DatastoreWriter {
   async #lock(): Promise<FileLock> {
     const { directory } = this.#index;
     const lock = await acquireLock(directory, { clock: this.#clock, timeoutMs: this.#lockTimeoutMs });
-    if (lock.wasAbandoned) await removeLeftovers(directory, this.#clock.nowMs()).catch(() => {});
+    if (lock.wasAbandoned) await removeTemporaryFiles(directory, this.#clock.nowMs()).catch(() => {});
     return lock;
   }
 }

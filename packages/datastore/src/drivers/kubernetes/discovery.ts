@@ -6,7 +6,7 @@ import { toDatastoreError } from "./errors.ts";
 const CACHE_TTL_MS = 5000;
 
 /** Caches API discovery, so that all kinds share one request. Methods throw a DatastoreError if the server fails. */
-export class Discovery {
+export class ApiDiscovery {
   readonly #client: KubeClient;
   readonly #clock: Clock;
   readonly #closed = new AbortController();

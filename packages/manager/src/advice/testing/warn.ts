@@ -4,7 +4,7 @@ import type { Resource } from "@bulrush/model";
 import type { FlowRecord } from "@bulrush/proto/flows";
 import { parseReview } from "@bulrush/control-plane/admission";
 import { ClusterStore } from "../../cluster-state.ts";
-import { advise, type Cluster } from "../advise.ts";
+import { advise, type AdviceCluster } from "../advise.ts";
 import { StoredIndex } from "../stored-index.ts";
 
 export interface WarnOptions {
@@ -21,7 +21,7 @@ export function warn(oldObject: Resource | null, object: Resource | null, option
   const state = new ClusterStore();
   const index = new StoredIndex(state);
   state.onUpdates(convertResources([stored, oldObject ?? []].flat()).updates);
-  const cluster: Cluster = {
+  const cluster: AdviceCluster = {
     read: async (refs, limit) => [...index.read(refs, limit)].filter((update) => update !== undefined),
     readFlows: async () => record,
   };

@@ -16,13 +16,13 @@ import { UPDATE_DELAY_MS } from "../naming/watch-periods.ts";
 import type { LoadedFlow } from "../read/load-flows.ts";
 import type { RecordView } from "../read/running-time.ts";
 import { isDenial } from "../storage/flow-row.ts";
-import { type ChangeRow, type Side, SIDES } from "../storage/schema.ts";
+import { type ChangeRow, type FlowSide, SIDES } from "../storage/schema.ts";
 import { episodeAt, withPolicyVerdict } from "./episode.ts";
 import {
   type AllowedFlow,
   denyingPolicies,
   hasLabelSet,
-  type History,
+  type DenialHistoryRows,
   labelsNeverAllowed,
   loadHistory,
 } from "./load-history.ts";
@@ -36,7 +36,7 @@ const RECENT_CHANGE_MS = 600_000;
 /** These labels differ between the pods of a StatefulSet, so a difference is no change. */
 const PER_POD_LABEL = /\/(?:pod-name|pod-index)$/;
 
-export interface Explanation {
+export interface DenialExplanation {
   /** Its `policyVerdict` is unknown, because the record has no policies. */
   readonly denial: FlowDenial;
   /** The flow with the labels that its workloads have now, if a replay of it can give that verdict. */
@@ -47,7 +47,7 @@ export interface Explanation {
 export async function explainDenials(
   { db, nowMs }: RecordView,
   flows: readonly LoadedFlow[],
-): Promise<Map<LoadedFlow, Explanation>> {
+): Promise<Map<LoadedFlow, DenialExplanation>> {
   const candidates = flows.filter(({ row, flow }) => isDenial(row) && !isRoutineDrop(flow));
   const { deny: enforced = [], allow: staged = [] } = Object.groupBy(candidates, ({ row }) => row.verdict);
   const denials = [...enforced, ...staged].slice(0, MAX_EXPLAINED);
@@ -56,7 +56,7 @@ export async function explainDenials(
   return new Map(denials.map((denied) => [denied, explain(denied, history, nowMs)]));
 }
 
-function explain(denied: LoadedFlow, history: History, nowMs: number): Explanation {
+function explain(denied: LoadedFlow, history: DenialHistoryRows, nowMs: number): DenialExplanation {
   const { row, flow } = denied;
   const periods = history.deniedPeriods(row);
   const lastMs = Math.max(row.last_ms, maxOf(periods.map(({ last_ms }) => last_ms)));
@@ -87,13 +87,13 @@ function explain(denied: LoadedFlow, history: History, nowMs: number): Explanati
  * During a rollout, the old pods' calls still work. That neither interrupts nor ends the denial of the new pods, so a
  * call by pods with other labels counts only if no pod with the denied labels ran at the time.
  */
-function withoutCallsOfOtherPods(allowed: AllowedFlow, denied: LoadedFlow, history: History): AllowedFlow {
+function withoutCallsOfOtherPods(allowed: AllowedFlow, denied: LoadedFlow, history: DenialHistoryRows): AllowedFlow {
   const deniedPods = labelsNeverAllowed(denied, allowed);
   const times = allowed.times.filter((atMs) => !deniedPods.some((peer) => history.ranAt(peer, atMs)));
   return { ...allowed, times };
 }
 
-function isRunning(peer: CompactPeer, history: History): boolean {
+function isRunning(peer: CompactPeer, history: DenialHistoryRows): boolean {
   return hasLabelSet(history.runningVersions(peer), peer);
 }
 
@@ -106,7 +106,7 @@ function latestUntil(untilMs: number, flows: readonly AllowedFlow[]): { flow: Al
 }
 
 /** Returns what changed between the last allowed connection and the first denied one. */
-function changesBefore(startMs: number, denied: LoadedFlow, history: History): DenialChange[] {
+function changesBefore(startMs: number, denied: LoadedFlow, history: DenialHistoryRows): DenialChange[] {
   const before = latestUntil(startMs + UPDATE_DELAY_MS, history.allowedFlows(denied.row));
   const changes = before === undefined ? [] : SIDES.flatMap((side) => relabelingOf(side, before.flow, denied, history));
   let fromMs = before === undefined ? startMs - RECENT_CHANGE_MS : before.atMs - PROPAGATION_MS;
@@ -131,7 +131,12 @@ function changesBefore(startMs: number, denied: LoadedFlow, history: History): D
   return changes;
 }
 
-function relabelingOf(side: Side, allowed: AllowedFlow, denied: LoadedFlow, history: History): DenialChange[] {
+function relabelingOf(
+  side: FlowSide,
+  allowed: AllowedFlow,
+  denied: LoadedFlow,
+  history: DenialHistoryRows,
+): DenialChange[] {
   if (denied.ends[side].some((peer) => hasLabelSet(allowed.ends[side], peer))) return [];
   const labelsOf = (compact: CompactPeer): StringMap | undefined => {
     const peer = history.expand(compact);

@@ -24,7 +24,7 @@ export interface AllowedFlow {
   readonly times: readonly number[];
 }
 
-export interface History {
+export interface DenialHistoryRows {
   deniedPeriods(denial: FlowRow): DenialPeriodRow[];
   allowedFlows(denial: FlowRow): AllowedFlow[];
   /** Returns the peer with each label set that its workload's pods have now, the newest first. */
@@ -53,7 +53,7 @@ export function labelsNeverAllowed(denied: LoadedFlow, allowed: AllowedFlow): Co
   return differing.flatMap((side) => denied.ends[side]);
 }
 
-export async function loadHistory(db: Database, denials: readonly LoadedFlow[]): Promise<History> {
+export async function loadHistory(db: Database, denials: readonly LoadedFlow[]): Promise<DenialHistoryRows> {
   const rows = denials.map(({ row }) => row);
   const related = await loadRelatedFlows(db, rows);
   const relatedTo = (denial: FlowRow, test: typeof isAllowedInstead): FlowRow[] =>
@@ -122,7 +122,7 @@ async function loadAllowedFlows(db: Database, rows: readonly FlowRow[]): Promise
   return allowed;
 }
 
-async function loadRunningTimes(db: Database, peers: readonly CompactPeer[]): Promise<History["ranAt"]> {
+async function loadRunningTimes(db: Database, peers: readonly CompactPeer[]): Promise<DenialHistoryRows["ranAt"]> {
   const namespaces = peers.flatMap(({ namespace }) => namespace ?? []);
   const labelSetIds = peers.flatMap(({ labelSetId }) => labelSetId ?? []);
   const rows = await db

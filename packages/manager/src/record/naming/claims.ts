@@ -21,7 +21,7 @@ import { digest } from "../storage/digest.ts";
 import type { LeaseRow, ServiceAddressRow } from "../storage/schema.ts";
 
 /** A name or an address that an object has now. Its history is a lease. */
-export interface Claim extends Pick<LeaseRow, "kind" | "name" | "namespace" | "node"> {
+export interface NamingClaim extends Pick<LeaseRow, "kind" | "name" | "namespace" | "node"> {
   /** Distinguishes the object from an earlier one with the same name, and this claim from its others. */
   readonly id: string;
   /** Absent for the claim to the name. */
@@ -58,7 +58,7 @@ const MAX_SERVICE_PORTS = 4096;
  *
  * @param finalAddresses Stand in for those of a pod that never reported any while it ran.
  */
-export function claimsIn(update: Update | undefined, finalAddresses: readonly string[] = []): Claim[] {
+export function claimsIn(update: Update | undefined, finalAddresses: readonly string[] = []): NamingClaim[] {
   if (update?.value === undefined) return [];
   const { key, value } = update;
   if (key.type === "WorkloadEndpoint") return podClaims(update, key, finalAddresses);
@@ -73,7 +73,7 @@ export function claimsIn(update: Update | undefined, finalAddresses: readonly st
   return isNamespace ? [namespaceClaim(update, key.name.slice(NAMESPACE_PROFILE_PREFIX.length))] : [];
 }
 
-function podClaims(update: Update, key: WorkloadEndpointKey, finalAddresses: readonly string[]): Claim[] {
+function podClaims(update: Update, key: WorkloadEndpointKey, finalAddresses: readonly string[]): NamingClaim[] {
   const endpoint = update.value as WorkloadEndpoint;
   // A tenant can write any address in the annotations of CNI plugins, but only the pod's node writes an early one.
   const isTrusted = !hasUnconfirmedAddresses(endpoint) || hasEarlyAddresses(endpoint);
@@ -96,7 +96,7 @@ function podClaims(update: Update, key: WorkloadEndpointKey, finalAddresses: rea
   ];
 }
 
-function nodeClaims(update: Update, name: string, addresses: readonly string[]): Claim[] {
+function nodeClaims(update: Update, name: string, addresses: readonly string[]): NamingClaim[] {
   const shared = { kind: "node", name, namespace: "", node: name, createdMs: update.createdAtMs } as const;
   return [
     { ...shared, id: claimId(update, `host ${name}`), isRunning: true },
@@ -104,13 +104,13 @@ function nodeClaims(update: Update, name: string, addresses: readonly string[]):
   ];
 }
 
-function namespaceClaim(update: Update, name: string): Claim {
+function namespaceClaim(update: Update, name: string): NamingClaim {
   const namespaceLabels = namespaceLabelsOf((update.value as ProfileResource).spec?.labelsToApply ?? {});
   const id = claimId(update, `namespace ${name}`);
   return { id, kind: "namespace", name, namespace: name, node: "", createdMs: update.createdAtMs, namespaceLabels };
 }
 
-function serviceClaim(update: Update, namespace: string, name: string): Claim {
+function serviceClaim(update: Update, namespace: string, name: string): NamingClaim {
   const resource = update.value as ServiceResource;
   // A flow is named after a Service only if kube-proxy translates its destination.
   const uses = SERVICE_USES.filter((use) => use !== "requestedIps");

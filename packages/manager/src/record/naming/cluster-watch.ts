@@ -5,7 +5,7 @@ import { sameValue, type SyncStatus, type Update } from "@bulrush/model";
 import type { ClusterListener, ClusterState } from "../../cluster-state.ts";
 import type { ChangeRow } from "../storage/schema.ts";
 import { describeChange } from "./change-log.ts";
-import { type Claim, claimsIn } from "./claims.ts";
+import { type NamingClaim, claimsIn } from "./claims.ts";
 
 /** Beyond this number of unsaved events, the watch counts as interrupted. */
 const MAX_EVENTS = 100_000;
@@ -20,7 +20,7 @@ const POD_START_MS = 300_000;
 const FROZEN = { afterMs: 10_000, settleMs: 5000 } as const;
 
 /** A claim that the manager saw begin, change or end, or that a snapshot found. */
-export interface ClaimEvent extends Claim {
+export interface ClaimEvent extends NamingClaim {
   readonly event: "began" | "changed" | "ended" | "found";
   readonly atMs: number;
 }
@@ -158,7 +158,7 @@ export class ClusterWatch implements ClusterListener {
     };
   }
 
-  #queueEvents(before: readonly Claim[], after: readonly Claim[], atMs: number): void {
+  #queueEvents(before: readonly NamingClaim[], after: readonly NamingClaim[], atMs: number): void {
     if (sameValue(before, after)) return;
     const oldIds = new Set(before.map(({ id }) => id));
     const newIds = new Set(after.map(({ id }) => id));
@@ -189,7 +189,7 @@ export class ClusterWatch implements ClusterListener {
   }
 
   /** Returns the claims of an object's current value, and notes its networks and whether it is a starting pod. */
-  #observe(update: Update): Claim[] {
+  #observe(update: Update): NamingClaim[] {
     const { key, path, value, createdAtMs: createdMs = this.#tickMs } = update;
     const claims = claimsIn(update);
     const pod = claims[0]?.kind === "pod" ? claims[0] : undefined;

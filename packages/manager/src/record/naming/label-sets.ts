@@ -13,12 +13,12 @@ import { isOneOf, loadRows } from "../storage/sql.ts";
 /** A peer that may refer to a label set. Its `labels` are then only those of the pod's revision. */
 export interface CompactPeer extends FlowPeer {
   readonly labelSetId?: string;
-  /** The result of {@link identityOf}, which needs all labels. */
+  /** The result of {@link workloadHash}, which needs all labels. */
   readonly identity?: string;
 }
 
 /** Returns a hash that is equal for all pods of a workload. */
-export function identityOf(peer: CompactPeer): string {
+export function workloadHash(peer: CompactPeer): string {
   return peer.identity ?? digest(workloadIdentity(peer));
 }
 
@@ -29,7 +29,7 @@ export function compactPeer(peer: FlowPeer, nowMs: number): { peer: CompactPeer;
   const ofRevision = Object.entries(labels ?? {}).filter(([name]) => !Object.hasOwn(shared, name));
   const id = digest(peerKey(peer));
   return {
-    peer: { ...place, labels: Object.fromEntries(ofRevision), labelSetId: id, identity: identityOf(peer) },
+    peer: { ...place, labels: Object.fromEntries(ofRevision), labelSetId: id, identity: workloadHash(peer) },
     labelSet: {
       id,
       namespace: peer.namespace ?? "",

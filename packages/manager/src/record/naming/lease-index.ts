@@ -22,7 +22,7 @@ export interface LeaseIndex {
 }
 
 /** Returns the address by which the datastore knows an end. */
-export function addressOf(end: UploadedEnd): string {
+export function addressOfEnd(end: UploadedEnd): string {
   return end.primary ?? end.address;
 }
 
@@ -58,7 +58,7 @@ export function isOfNamedPod(lease: Lease, end: UploadedEnd): boolean {
 export async function loadLeaseIndex(db: Database, flows: readonly UploadedFlow[]): Promise<LeaseIndex> {
   const ends = flows.flatMap(endsOf);
   const podNames = ends.flatMap((end) => podNameOf(end) ?? []);
-  const addressRows = await loadRows(db, "leases", "address", ends.map(addressOf));
+  const addressRows = await loadRows(db, "leases", "address", ends.map(addressOfEnd));
   const podRows = await db
     .selectFrom("leases")
     .selectAll()
@@ -72,7 +72,7 @@ export async function loadLeaseIndex(db: Database, flows: readonly UploadedFlow[
   const byPodName = Map.groupBy(podLeases, ({ name }): string | undefined => name);
   return {
     all: [...addressLeases, ...podLeases],
-    atAddress: (end) => byAddress.get(addressOf(end)) ?? [],
+    atAddress: (end) => byAddress.get(addressOfEnd(end)) ?? [],
     ofPod: (end) => byPodName.get(podNameOf(end)) ?? [],
     serviceAt: await loadServices(db, flows),
   };

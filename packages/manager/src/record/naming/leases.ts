@@ -15,7 +15,7 @@ import type { Database } from "../storage/database.ts";
 import { digest } from "../storage/digest.ts";
 import { flag, FOREVER_MS, type LabelSetRow, type LeaseRow, type ServiceAddressRow } from "../storage/schema.ts";
 import { DO_NOTHING, insertRows, isOneOf, loadRows, saveRows } from "../storage/sql.ts";
-import type { Transaction } from "../storage/transaction.ts";
+import type { DatabaseTransaction } from "../storage/transaction.ts";
 import type { ServicePorts } from "./claims.ts";
 import type { ClaimEvent } from "./cluster-watch.ts";
 import { type CompactPeer, compactPeer } from "./label-sets.ts";
@@ -141,7 +141,7 @@ function updateHolder(lease: Lease, claim: ClaimEvent): LabelSetRow | undefined 
 
 /** Ends the leases that a snapshot did not find. They ended at some time after `watchedMs`. */
 export async function endMissingLeases(
-  { db, nowMs }: Transaction,
+  { db, nowMs }: DatabaseTransaction,
   foundIds: ReadonlySet<string>,
   watchedMs: number,
 ): Promise<void> {
@@ -159,7 +159,7 @@ export async function endMissingLeases(
  * Each namespace in which no pod has lasted through the outage therefore gets an `unseen` lease for that time. It
  * counts as running time that no node observed.
  */
-export async function addUnseenLeases({ db, nowMs }: Transaction, watchedMs: number): Promise<void> {
+export async function addUnseenLeases({ db, nowMs }: DatabaseTransaction, watchedMs: number): Promise<void> {
   if (watchedMs === 0 || nowMs - watchedMs < LONG_OUTAGE_MS) return;
   const open = db.selectFrom("leases").where("until_ms", "=", FOREVER_MS);
   const withLastingPods = open.select("namespace").distinct().where("running_from_ms", "<", watchedMs);

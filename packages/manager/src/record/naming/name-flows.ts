@@ -7,7 +7,7 @@ import { minOf } from "@bulrush/base";
 import { endsOf, type UploadedFlow } from "@bulrush/proto/flows";
 import type { PendingReportRow } from "../storage/schema.ts";
 import { deleteRows, insertRows, loadRows } from "../storage/sql.ts";
-import type { Transaction } from "../storage/transaction.ts";
+import type { DatabaseTransaction } from "../storage/transaction.ts";
 import {
   isOfNamedPod,
   isPossible,
@@ -17,7 +17,7 @@ import {
   type UploadedEnd,
 } from "./lease-index.ts";
 import { type Lease, saveLeases } from "./leases.ts";
-import { type ClusterKnowledge, type NamedFlow, Namer, type NodeReport, WAIT_MS } from "./namer.ts";
+import { type ClusterKnowledge, type NamedFlow, Namer, type NodeFlows, NAMING_WAIT_MS } from "./namer.ts";
 
 /** The pause before pending flows are tried again, and how much of them one transaction tries. */
 const RETRY = { afterMs: 1500, bytes: 4 * 1024 * 1024, reports: 500 } as const;
@@ -32,8 +32,8 @@ export interface NamingResult {
 
 /** Names the flows of new reports, and the pending ones that are due. Returns those whose names are final. */
 export async function nameFlows(
-  tx: Transaction,
-  newReports: readonly NodeReport[],
+  tx: DatabaseTransaction,
+  newReports: readonly NodeFlows[],
   cluster: ClusterKnowledge,
 ): Promise<NamingResult[]> {
   const reports = [...(await takeDueReports(tx)), ...newReports];
@@ -64,7 +64,7 @@ function isEarlyAndUnknown(flow: NamedFlow, { firstWatchMs }: ClusterKnowledge):
 }
 
 /** A node knows which of its pods had an address while the manager did not watch. Returns the leases that changed. */
-function applyEvidence(leases: LeaseIndex, reports: readonly NodeReport[]): Set<Lease> {
+function applyEvidence(leases: LeaseIndex, reports: readonly NodeFlows[]): Set<Lease> {
   const changed = new Set<Lease>();
   for (const { node, flows } of reports)
     for (const flow of flows)
@@ -94,8 +94,8 @@ function narrowLease(lease: Lease, end: UploadedEnd, { firstMs, lastMs }: Upload
 }
 
 /** Returns the leases that a recent outage left uncertain, and whose nodes have yet to upload that time. */
-async function findAwaitedLeases({ db, nowMs }: Transaction, leases: LeaseIndex): Promise<Set<Lease>> {
-  const recent = leases.all.filter(({ missed_ms }) => (missed_ms ?? 0) > nowMs - WAIT_MS.spool);
+async function findAwaitedLeases({ db, nowMs }: DatabaseTransaction, leases: LeaseIndex): Promise<Set<Lease>> {
+  const recent = leases.all.filter(({ missed_ms }) => (missed_ms ?? 0) > nowMs - NAMING_WAIT_MS.spool);
   const nodeNames = recent.map(({ node }) => node);
   const nodes = await loadRows(db, "nodes", "name", nodeNames);
   const uploadedMs = new Map(nodes.map(({ name, uploaded_ms }) => [name, uploaded_ms]));
@@ -103,9 +103,9 @@ async function findAwaitedLeases({ db, nowMs }: Transaction, leases: LeaseIndex)
 }
 
 /** Returns the row for some flows of a report, which must wait for their names. */
-function pendingRow(source: NodeReport, flows: readonly UploadedFlow[], nowMs: number): PendingReportRow {
+function pendingRow(source: NodeFlows, flows: readonly UploadedFlow[], nowMs: number): PendingReportRow {
   const { node, isAuthenticated, trustedResolvers } = source;
-  const report = JSON.stringify({ node, isAuthenticated, trustedResolvers, flows } satisfies NodeReport);
+  const report = JSON.stringify({ node, isAuthenticated, trustedResolvers, flows } satisfies NodeFlows);
   const firstMs = minOf(flows.map((flow) => flow.firstMs));
   return {
     id: randomUUID(),
@@ -118,7 +118,7 @@ function pendingRow(source: NodeReport, flows: readonly UploadedFlow[], nowMs: n
 }
 
 /** Removes and returns the reports that are due. It takes more than a transaction can add, so the table stays small. */
-async function takeDueReports({ db, nowMs }: Transaction): Promise<NodeReport[]> {
+async function takeDueReports({ db, nowMs }: DatabaseTransaction): Promise<NodeFlows[]> {
   const due = await db
     .selectFrom("pending_reports")
     .select(["id", "size_bytes"])
@@ -135,5 +135,5 @@ async function takeDueReports({ db, nowMs }: Transaction): Promise<NodeReport[]>
   }
   const rows = await loadRows(db, "pending_reports", "id", ids);
   await deleteRows(db, "pending_reports", "id", ids);
-  return rows.map(({ report }) => JSON.parse(report) as NodeReport);
+  return rows.map(({ report }) => JSON.parse(report) as NodeFlows);
 }

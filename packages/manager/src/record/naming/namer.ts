@@ -6,11 +6,11 @@
 import { must } from "@bulrush/base";
 import { type CidrTrie, parseAddress } from "@bulrush/ip";
 import { endsOf, type FlowPeer, type RecordedFlow, type UploadedFlow } from "@bulrush/proto/flows";
-import { FOREVER_MS, type Side, type WatchPeriodRow } from "../storage/schema.ts";
+import { FOREVER_MS, type FlowSide, type WatchPeriodRow } from "../storage/schema.ts";
 import type { PodRange, StartingPod } from "./cluster-watch.ts";
 import type { CompactPeer } from "./label-sets.ts";
 import {
-  addressOf,
+  addressOfEnd,
   type FlowTimes,
   isCertain,
   isOfNamedPod,
@@ -22,12 +22,12 @@ import {
 import type { Lease } from "./leases.ts";
 
 /** How long a flow waits for a late update, for a starting pod's address, and for another node's spool. */
-export const WAIT_MS = { update: 5000, address: 20_000, spool: 60_000 } as const;
+export const NAMING_WAIT_MS = { update: 5000, address: 20_000, spool: 60_000 } as const;
 /** A node may learn this much later than the manager that its pod was deleted. */
 const DELETION_DELAY_MS = 60_000;
 
 /** Flows of one node, by the manager's clock. */
-export interface NodeReport {
+export interface NodeFlows {
   readonly node: string;
   /** False without node identity. A client can then claim any node, and there is nothing to verify. */
   readonly isAuthenticated: boolean;
@@ -35,13 +35,13 @@ export interface NodeReport {
   readonly flows: readonly UploadedFlow[];
 }
 
-export type NamedFlow = RecordedFlow & Record<Side, CompactPeer> & Pick<UploadedFlow, "isOngoing">;
+export type NamedFlow = RecordedFlow & Record<FlowSide, CompactPeer> & Pick<UploadedFlow, "isOngoing">;
 
-export type PodRanges = Readonly<Record<PodRange["kind"], CidrTrie<true>>>;
+export type PodRangeTries = Readonly<Record<PodRange["kind"], CidrTrie<true>>>;
 
 /** The inputs of naming other than the leases. */
 export interface ClusterKnowledge {
-  readonly ranges: PodRanges;
+  readonly ranges: PodRangeTries;
   readonly starting: readonly StartingPod[];
   readonly watchPeriods: readonly WatchPeriodRow[];
   readonly firstWatchMs: number;
@@ -67,7 +67,7 @@ export class Namer {
     this.#cluster = cluster;
   }
 
-  name(uploaded: UploadedFlow, report: NodeReport): NamedFlow | "wait" {
+  name(uploaded: UploadedFlow, report: NodeFlows): NamedFlow | "wait" {
     const { resolver: _, domain, service, source, destination, ...flow } = uploaded;
     const isEgress = flow.direction === "egress";
     const own = this.#ownEnd(isEgress ? source : destination, uploaded, report);
@@ -102,13 +102,13 @@ export class Namer {
     return name === undefined ? destination : { ...destination, name };
   }
 
-  #isResolverTrusted(flow: UploadedFlow, { trustedResolvers }: NodeReport): boolean {
+  #isResolverTrusted(flow: UploadedFlow, { trustedResolvers }: NodeFlows): boolean {
     if (flow.resolver === undefined) return true;
     const service = this.#leases.serviceAt({ address: flow.resolver, port: 53 }, "udp", flow);
     return service !== undefined && trustedResolvers.includes(service);
   }
 
-  #farEnd(end: UploadedEnd, flow: FlowTimes, report: NodeReport): CompactPeer | "wait" {
+  #farEnd(end: UploadedEnd, flow: FlowTimes, report: NodeFlows): CompactPeer | "wait" {
     // A total spans no change of owner, so one that began before the record is named as of its end.
     const beganBeforeRecord = flow.firstMs < this.#cluster.firstWatchMs;
     const times = beganBeforeRecord ? { firstMs: flow.lastMs, lastMs: flow.lastMs } : flow;
@@ -116,7 +116,7 @@ export class Namer {
   }
 
   /** A node is believed only about itself and the pods that were scheduled to it. */
-  #ownEnd(end: UploadedEnd, flow: FlowTimes, report: NodeReport): OwnEnd | "wait" {
+  #ownEnd(end: UploadedEnd, flow: FlowTimes, report: NodeFlows): OwnEnd | "wait" {
     const confirmed = this.#confirmClaim(end, flow, report);
     if (confirmed === undefined && end.peer?.kind === "workload")
       return this.#unconfirmedPod(end, end.peer, flow, report);
@@ -133,8 +133,8 @@ export class Namer {
   }
 
   /** Names a pod that the node claims, but that the manager has not seen there. It may have run during an outage. */
-  #unconfirmedPod(end: UploadedEnd, claimed: FlowPeer, flow: FlowTimes, report: NodeReport): OwnEnd | "wait" {
-    if (this.#cluster.nowMs - flow.lastMs < WAIT_MS.update) return "wait";
+  #unconfirmedPod(end: UploadedEnd, claimed: FlowPeer, flow: FlowTimes, report: NodeFlows): OwnEnd | "wait" {
+    if (this.#cluster.nowMs - flow.lastMs < NAMING_WAIT_MS.update) return "wait";
     const peer = { ...claimed, address: end.address, node: report.node };
     if (!report.isAuthenticated) return { peer, isUnverified: false };
     const knownLeases = [...this.#leases.atAddress(end), ...this.#leases.ofPod(end)];
@@ -143,7 +143,7 @@ export class Namer {
   }
 
   /** Returns the manager's description of an end that the agent has named, if that is the node or was scheduled to it. */
-  #confirmClaim(end: UploadedEnd, flow: FlowTimes, { node }: NodeReport): CompactPeer | undefined {
+  #confirmClaim(end: UploadedEnd, flow: FlowTimes, { node }: NodeFlows): CompactPeer | undefined {
     if (end.peer?.kind === "node") return { kind: "node", name: node, address: end.address };
     const pods = this.#leases
       .ofPod(end)
@@ -172,7 +172,7 @@ export class Namer {
     const { nowMs, starting } = this.#cluster;
     const external = { kind: "external", name: end.address, address: end.address } as const;
     if (!this.#isIn("sites", end)) return external;
-    const waitMs = starting.length > 0 ? WAIT_MS.address : WAIT_MS.update;
+    const waitMs = starting.length > 0 ? NAMING_WAIT_MS.address : NAMING_WAIT_MS.update;
     if (nowMs - flow.lastMs < waitMs) return "wait";
     const isForPods = this.#isIn("networks", end) || this.#leases.atAddress(end).some(({ kind }) => kind === "pod");
     return isForPods || !this.#isWatched(flow) ? unknown(end.address) : external;
@@ -199,13 +199,13 @@ export class Namer {
     const { nowMs, starting } = this.#cluster;
     const successors = starting.filter(({ node, createdMs }) => node === holder.node && createdMs <= flow.lastMs);
     if (successors.length === 0) return peer;
-    if (nowMs - flow.lastMs < WAIT_MS.address) return "wait";
+    if (nowMs - flow.lastMs < NAMING_WAIT_MS.address) return "wait";
     const isBeingReplaced = holder.is_terminating === 1 || successors.some(({ name }) => name === holder.name);
     return isBeingReplaced ? unknown(address) : peer;
   }
 
   #isIn(kind: PodRange["kind"], end: UploadedEnd): boolean {
-    const address = parseAddress(addressOf(end));
+    const address = parseAddress(addressOfEnd(end));
     return address !== undefined && this.#cluster.ranges[kind].lookup(address) !== undefined;
   }
 

@@ -1,7 +1,7 @@
 /** The periods in which some replica saw every change of the cluster. Outside them, pods may have come and gone unseen. */
 import type { Database } from "../storage/database.ts";
 import type { WatchPeriodRow } from "../storage/schema.ts";
-import type { Transaction } from "../storage/transaction.ts";
+import type { DatabaseTransaction } from "../storage/transaction.ts";
 
 /** The usual longest time from a change until its update arrives. */
 export const UPDATE_DELAY_MS = 2000;
@@ -21,7 +21,7 @@ export function lastWatchedMs(periods: readonly WatchPeriodRow[]): number {
 
 /** Records that every change from `fromMs` until now is in the database. Returns the periods after that. */
 export async function addWatchPeriod(
-  { db, state, nowMs }: Transaction,
+  { db, state, nowMs }: DatabaseTransaction,
   periods: readonly WatchPeriodRow[],
   fromMs: number,
 ): Promise<WatchPeriodRow[]> {

@@ -5,13 +5,13 @@ import { type CompactPeer, loadExpander } from "../naming/label-sets.ts";
 import { loadRunningLabelSets } from "../naming/leases.ts";
 import type { Database } from "../storage/database.ts";
 import { farSide, fromFlowRow } from "../storage/flow-row.ts";
-import { type EndRow, type FlowRow, type Side, SIDES } from "../storage/schema.ts";
+import { type EndRow, type FlowRow, type FlowSide, SIDES } from "../storage/schema.ts";
 import { loadRows } from "../storage/sql.ts";
 import type { Period } from "./period.ts";
 import type { Totals } from "./sum-counts.ts";
 
 /** For each end of a flow, a peer for each of its label sets, the latest first. */
-export type Ends = Readonly<Record<Side, readonly [CompactPeer, ...CompactPeer[]]>>;
+export type Ends = Readonly<Record<FlowSide, readonly [CompactPeer, ...CompactPeer[]]>>;
 
 export interface LoadedFlow {
   readonly row: FlowRow;
@@ -94,7 +94,7 @@ function peerOf(flow: FlowRow, end: EndRow): CompactPeer {
 }
 
 /** Returns a function that describes an end by its latest labels, and adds the others that a policy must still admit. */
-async function loadDescriber(db: Database, ends: readonly Ends[]): Promise<(peers: Ends[Side]) => FlowPeer> {
+async function loadDescriber(db: Database, ends: readonly Ends[]): Promise<(peers: Ends[FlowSide]) => FlowPeer> {
   const lists = ends.flatMap(({ source, destination }) => [source, destination]);
   const expand = await loadExpander(db, lists.flat());
   const namespaces = lists.flatMap(([, second]) => second?.namespace ?? []);
@@ -121,7 +121,7 @@ async function loadDescriber(db: Database, ends: readonly Ends[]): Promise<(peer
  * Places a peer on the node that recorded the flow, as a replay requires. A repeated flow names no pod, so the stored
  * pod may be a replica on another node.
  */
-function onNode(peer: FlowPeer, side: Side, row: FlowRow, node: string): FlowPeer {
+function onNode(peer: FlowPeer, side: FlowSide, row: FlowRow, node: string): FlowPeer {
   if (side === farSide(row)) return row.is_own_node ? { ...peer, name: node } : peer;
   if (peer.node === undefined || peer.node === node) return peer;
   const { pod: _, ...replica } = peer;

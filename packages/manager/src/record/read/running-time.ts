@@ -7,14 +7,14 @@ import { type RawBuilder, sql } from "kysely";
 import { cutoffsAt, HOUR_MS } from "../storage/buckets.ts";
 import type { HourlyCoverageRow, LeaseRow } from "../storage/schema.ts";
 import { greatest, isOneOf, least } from "../storage/sql.ts";
-import { recordStartMs, type Transaction } from "../storage/transaction.ts";
+import { recordStartMs, type DatabaseTransaction } from "../storage/transaction.ts";
 import type { Period } from "./period.ts";
 
 /** An agent uploads at least once a minute. The time since its last upload counts only once the next one is overdue. */
 export const OVERDUE_MS = 90_000;
 
 /** The database and its state, without the writers' lock. */
-export type RecordView = Readonly<Transaction>;
+export type RecordView = Readonly<DatabaseTransaction>;
 
 /** The sums for one namespace, in milliseconds. */
 type RunningTime = Omit<HourlyCoverageRow, "hour_ms">;

@@ -8,7 +8,7 @@ import type { ClientConfig } from "pg";
 import { createTlsContext, type TlsContextOptions } from "@bulrush/base/tls";
 import type { Tables } from "./schema.ts";
 
-export interface Location {
+export interface DatabaseLocation {
   /** A PostgreSQL URL, or "" for SQLite. */
   readonly url: string;
   /** The path of the SQLite file. */
@@ -24,7 +24,7 @@ type Role = "writer" | "reader";
 const MAX_PREPARED_STATEMENTS = 200;
 
 /** Opens the file, or prepares to connect on first use. Only a writer creates the file. */
-export async function openDatabase({ url, file }: Location, role: Role): Promise<Database> {
+export async function openDatabase({ url, file }: DatabaseLocation, role: Role): Promise<Database> {
   const dialect = url === "" ? sqliteDialect(file, role) : await postgresDialect(url, role);
   return new Kysely<Tables>({ dialect });
 }

@@ -1,6 +1,6 @@
 /** Converts between a flow and its columns. */
 import { type FlowDecision, isOwnNode, localEnd, type RecordedFlow } from "@bulrush/proto/flows";
-import { flag, type FlowRow, type IsolatingPolicyRow, type Side } from "./schema.ts";
+import { flag, type FlowRow, type IsolatingPolicyRow, type FlowSide } from "./schema.ts";
 
 /** The columns that the writer decides, as opposed to those that describe the connections. */
 type Bookkeeping = Pick<
@@ -9,7 +9,7 @@ type Bookkeeping = Pick<
 >;
 
 /** A flow without its ends and its totals, which come from other tables. */
-type FlowDescription = Omit<RecordedFlow, Side | "count" | "answered" | "firstMs" | "lastMs" | "node">;
+type FlowDescription = Omit<RecordedFlow, FlowSide | "count" | "answered" | "firstMs" | "lastMs" | "node">;
 
 /** Returns the row of a new flow, which has no budget yet. */
 export function toFlowRow(flow: RecordedFlow, bookkeeping: Bookkeeping): FlowRow {
@@ -109,7 +109,7 @@ export function fromFlowRow(row: FlowRow, isolating: readonly IsolatingPolicyRow
 }
 
 /** Returns the end that did not record a flow. */
-export function farSide({ direction }: Pick<FlowRow, "direction">): Side {
+export function farSide({ direction }: Pick<FlowRow, "direction">): FlowSide {
   return direction === "egress" ? "destination" : "source";
 }
 

@@ -10,10 +10,10 @@ import type { FlowGap, FlowPeer } from "@bulrush/proto/flows";
 export const FOREVER_MS = 8.64e15;
 
 export type Flag = 0 | 1;
-export type Side = "source" | "destination";
-export type Outcome = "answered" | "unanswered" | "denied";
+export type FlowSide = "source" | "destination";
+export type ConnectionOutcome = "answered" | "unanswered" | "denied";
 
-export const SIDES: readonly Side[] = ["source", "destination"];
+export const SIDES: readonly FlowSide[] = ["source", "destination"];
 
 /** Converts a condition to a column's value. */
 export function flag(condition: boolean | undefined): Flag {
@@ -42,7 +42,7 @@ export interface FlowRow {
   /** That of the end at which the flow was recorded, or "" for a host. */
   namespace: string;
   direction: "ingress" | "egress";
-  outcome: Outcome;
+  outcome: ConnectionOutcome;
   source_kind: FlowPeer["kind"];
   source_namespace: string | null;
   source_name: string;
@@ -95,7 +95,7 @@ export interface CountRow {
 /** A label set that one end of a flow has had, with a recent pod that had it. */
 export interface EndRow {
   flow_id: number;
-  side: Side;
+  side: FlowSide;
   /** Numbers the label sets of one end, from 0. */
   serial: number;
   label_set_id: string | null;

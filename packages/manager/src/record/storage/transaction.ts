@@ -7,7 +7,7 @@ import type { Database } from "./database.ts";
 import type { RecordStateRow } from "./schema.ts";
 
 /** A transaction that holds the writers' lock. */
-export interface Transaction {
+export interface DatabaseTransaction {
   readonly db: Database;
   /** Changes to it are saved at the commit. */
   readonly state: RecordStateRow;
@@ -34,7 +34,11 @@ export function recordStartMs(state: RecordStateRow): number {
 }
 
 /** Runs `change` in a transaction, which is rolled back if that rejects. */
-export function transact<T>(database: Database, nowMs: number, change: (tx: Transaction) => Promise<T>): Promise<T> {
+export function transact<T>(
+  database: Database,
+  nowMs: number,
+  change: (tx: DatabaseTransaction) => Promise<T>,
+): Promise<T> {
   return database.transaction().execute(async (db) => {
     // SQLite has no SELECT FOR UPDATE, but both databases lock for a write.
     const lock = sql<RecordStateRow>`UPDATE record_state SET next_id = next_id RETURNING *`;

@@ -9,7 +9,7 @@ import { sql } from "kysely";
 import type { Database } from "../storage/database.ts";
 import type { BudgetRow, FlowRow, GapRow } from "../storage/schema.ts";
 import { deleteRows, isCountOf, isOneOf, loadRows, saveRows } from "../storage/sql.ts";
-import { recordStartMs, type Transaction } from "../storage/transaction.ts";
+import { recordStartMs, type DatabaseTransaction } from "../storage/transaction.ts";
 import { storeGaps, toGapRow } from "./gaps.ts";
 
 /** Stored flows in a budget of verified, answered flows. Beyond this number, some are evicted. */
@@ -39,7 +39,7 @@ export function budgetOf(flow: FlowRow, node: string): BudgetSpec {
 
 /** Sets the `budget_id` of new flows, and charges them. Returns the budgets that now have too many flows. */
 export async function chargeBudgets(
-  { db, state }: Transaction,
+  { db, state }: DatabaseTransaction,
   charges: ReadonlyMap<FlowRow, BudgetSpec>,
 ): Promise<BudgetRow[]> {
   const names = Array.from(charges.values(), ({ name }) => name);
@@ -61,7 +61,7 @@ export async function chargeBudgets(
 }
 
 /** Brings a budget back below its number of flows. */
-export function trimBudget(tx: Transaction, budget: BudgetRow): Promise<void> {
+export function trimBudget(tx: DatabaseTransaction, budget: BudgetRow): Promise<void> {
   const excess = budget.flow_count - budget.max_flows + HEADROOM_FLOWS;
   const message = "Too many different flows, as in a port scan or a flood; some were evicted";
   return evictFlows(tx, budget, { count: excess, message, isFlood: true });
@@ -75,7 +75,11 @@ interface Eviction {
 }
 
 /** Evicts flows of a budget, and records the gap. The clients with the most flows lose their oldest. */
-export async function evictFlows({ db, state }: Transaction, budget: BudgetRow, eviction: Eviction): Promise<void> {
+export async function evictFlows(
+  { db, state }: DatabaseTransaction,
+  budget: BudgetRow,
+  eviction: Eviction,
+): Promise<void> {
   const { count, message, isFlood } = eviction;
   const victims = await db
     .selectFrom("flows")

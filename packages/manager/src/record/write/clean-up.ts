@@ -10,7 +10,7 @@ import { cutoffsAt, DAY_MS, HOUR_MS, UNDATED } from "../storage/buckets.ts";
 import type { Database } from "../storage/database.ts";
 import { FOREVER_MS } from "../storage/schema.ts";
 import { deleteRows, insertRows, isOneOf } from "../storage/sql.ts";
-import type { Transaction } from "../storage/transaction.ts";
+import type { DatabaseTransaction } from "../storage/transaction.ts";
 import { deleteFlows } from "./budgets.ts";
 import { addToExistingBucket } from "./counts.ts";
 
@@ -23,10 +23,10 @@ const FLOWS_PER_STEP = 1000;
 export const HAS_ENDED: RawBuilder<boolean> = sql`until_ms < ${sql.lit(FOREVER_MS)}`;
 
 /** One transaction of the cleanup. It resolves with the next one, or with undefined at the end. */
-export type CleanUpStep = (tx: Transaction) => Promise<CleanUpStep | undefined>;
+export type CleanUpStep = (tx: DatabaseTransaction) => Promise<CleanUpStep | undefined>;
 
 /** The first {@link CleanUpStep}. */
-export async function startCleanUp({ db, state, nowMs }: Transaction): Promise<CleanUpStep> {
+export async function startCleanUp({ db, state, nowMs }: DatabaseTransaction): Promise<CleanUpStep> {
   const previousDayMs = floorTo(state.cleaned_ms, DAY_MS);
   state.cleaned_ms = Math.min(nowMs, state.cleaned_ms + DAY_MS);
   await forgetWatchPeriods(db, state.cleaned_ms - LEASE_RETENTION_MS);
@@ -48,14 +48,18 @@ async function expireDaily(db: Database, nowMs: number): Promise<void> {
       EXCEPT SELECT label_set_id FROM flow_ends)`.execute(db);
 }
 
-async function expireLeases(tx: Transaction): Promise<CleanUpStep> {
+async function expireLeases(tx: DatabaseTransaction): Promise<CleanUpStep> {
   const isExpired = sql<boolean>`${HAS_ENDED} AND until_ms < ${tx.state.cleaned_ms - LEASE_RETENTION_MS}`;
   const deleted = await deleteLeases(tx, isExpired, LEASES_PER_STEP);
   return deleted === LEASES_PER_STEP ? expireLeases : (next) => ageFlows(next, 0);
 }
 
 /** Deletes the oldest leases that meet a condition, and returns how many. `hourly_coverage` gets their running time. */
-export async function deleteLeases(tx: Transaction, condition: RawBuilder<boolean>, limit: number): Promise<number> {
+export async function deleteLeases(
+  tx: DatabaseTransaction,
+  condition: RawBuilder<boolean>,
+  limit: number,
+): Promise<number> {
   const { db } = tx;
   const leases = await db
     .selectFrom("leases")
@@ -77,7 +81,7 @@ export async function deleteLeases(tx: Transaction, condition: RawBuilder<boolea
 }
 
 /** Merges and expires the buckets of the flows that follow `afterId`. */
-async function ageFlows({ db, state }: Transaction, afterId: number): Promise<CleanUpStep | undefined> {
+async function ageFlows({ db, state }: DatabaseTransaction, afterId: number): Promise<CleanUpStep | undefined> {
   const flows = await db
     .selectFrom("flows")
     .select(["id", "last_ms"])

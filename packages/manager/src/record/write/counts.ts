@@ -5,7 +5,7 @@ import { bucketWidthMs, HOUR_MS, UNDATED } from "../storage/buckets.ts";
 import type { Database } from "../storage/database.ts";
 import { type CountRow, flag, type FlowRow } from "../storage/schema.ts";
 import { greatest, insertRows, least, selectRows } from "../storage/sql.ts";
-import type { Transaction } from "../storage/transaction.ts";
+import type { DatabaseTransaction } from "../storage/transaction.ts";
 import { addDenialPeriods } from "./denial-periods.ts";
 
 /** A total may start this long before its bucket, because nodes read events in windows, and clocks differ slightly. */
@@ -14,7 +14,7 @@ const BUCKET_SLACK_MS = 5000;
 const MAX_BUCKET_COUNT = 2 ** 40;
 
 /** Connections that one node saw for one flow. */
-export interface Observation {
+export interface FlowObservation {
   readonly flowId: number;
   readonly nodeId: number;
   /** New connections. */
@@ -28,7 +28,10 @@ export interface Observation {
 }
 
 /** Adds observations to `flow_counts` and `denial_periods`. */
-export async function addCounts({ db, nowMs }: Transaction, observations: readonly Observation[]): Promise<void> {
+export async function addCounts(
+  { db, nowMs }: DatabaseTransaction,
+  observations: readonly FlowObservation[],
+): Promise<void> {
   const rows = observations.map((observation) => countRowOf(observation, nowMs));
   await insertRows(db, "flow_counts", mergeRows(rows), addToExistingBucket(db));
   const denials = observations.filter(({ isDenial }) => isDenial);
@@ -36,7 +39,7 @@ export async function addCounts({ db, nowMs }: Transaction, observations: readon
 }
 
 /** Moves the `last_ms` and `node_id` of flows forward. */
-export async function advanceFlows(db: Database, observations: readonly Observation[]): Promise<void> {
+export async function advanceFlows(db: Database, observations: readonly FlowObservation[]): Promise<void> {
   const latest = new Map<number, Pick<FlowRow, "id" | "last_ms" | "node_id">>();
   for (const { flowId: id, lastMs, nodeId } of observations)
     if (lastMs >= (latest.get(id)?.last_ms ?? 0)) latest.set(id, { id, last_ms: lastMs, node_id: nodeId });
@@ -58,7 +61,7 @@ export function addToExistingBucket(db: Database): RawBuilder<unknown> {
       node_id = CASE WHEN excluded.last_ms >= flow_counts.last_ms THEN excluded.node_id ELSE flow_counts.node_id END`;
 }
 
-function countRowOf({ flowId, nodeId, count, isOpen, firstMs, lastMs }: Observation, nowMs: number): CountRow {
+function countRowOf({ flowId, nodeId, count, isOpen, firstMs, lastMs }: FlowObservation, nowMs: number): CountRow {
   const widthMs = bucketWidthMs(lastMs, nowMs);
   const startMs = floorTo(lastMs, widthMs);
   const fitsBucket = firstMs >= startMs - BUCKET_SLACK_MS;

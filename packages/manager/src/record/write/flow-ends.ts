@@ -9,7 +9,7 @@ import { sql } from "kysely";
 import type { CompactPeer } from "../naming/label-sets.ts";
 import type { FlowTimes } from "../naming/lease-index.ts";
 import type { Database } from "../storage/database.ts";
-import { type EndRow, type FlowRow, type Side, SIDES } from "../storage/schema.ts";
+import { type EndRow, type FlowRow, type FlowSide, SIDES } from "../storage/schema.ts";
 import { loadRows, saveRows, selectRows } from "../storage/sql.ts";
 
 /** An end that gets a further label set loses the one that was used longest ago. */
@@ -17,7 +17,7 @@ const MAX_LABEL_SETS = 9;
 const KEY = ["flow_id", "side", "serial"];
 
 /** The `serial` of the label set at each end of a connection. */
-export type EndSerials = Readonly<Record<Side, number>>;
+export type EndSerials = Readonly<Record<FlowSide, number>>;
 export type EndUse = Pick<EndRow, "flow_id" | "side" | "serial" | "last_ms">;
 
 /** The ends of the flows of one transaction. */
@@ -35,13 +35,13 @@ export class FlowEnds {
   }
 
   /** Notes both ends of a connection. Call it before `flow.last_ms` includes that connection. */
-  addBoth(flow: FlowRow, connection: Record<Side, CompactPeer> & FlowTimes): EndSerials {
+  addBoth(flow: FlowRow, connection: Record<FlowSide, CompactPeer> & FlowTimes): EndSerials {
     const [source = 0, destination = 0] = SIDES.map((side) => this.#add(flow, side, connection[side], connection));
     return { source, destination };
   }
 
   /** Notes a peer at one end of a flow, and returns the serial of its label set. May set `has_several_label_sets`. */
-  #add(flow: FlowRow, side: Side, peer: CompactPeer, { firstMs, lastMs }: FlowTimes): number {
+  #add(flow: FlowRow, side: FlowSide, peer: CompactPeer, { firstMs, lastMs }: FlowTimes): number {
     const rows = getOrInsert(this.#rowsByFlow, flow.id, () => []);
     const sample = sampleOf(peer);
     let row = rows.find((each) => each.side === side && each.label_set_id === sample.label_set_id);
@@ -66,7 +66,7 @@ export class FlowEnds {
   }
 
   /** Prepares for another label set at one end, and returns its serial. */
-  #makeRoom(flow: FlowRow, side: Side, rows: EndRow[]): number {
+  #makeRoom(flow: FlowRow, side: FlowSide, rows: EndRow[]): number {
     const siblings = rows.filter((row) => row.side === side);
     if (siblings.length === 0) return 0;
     if (!flow.has_several_label_sets) {

@@ -3,7 +3,7 @@ import { pushAll } from "@bulrush/base";
 import type { FlowGap, FlowUpload } from "@bulrush/proto/flows";
 import type { NodeRow } from "../storage/schema.ts";
 import { loadRows, saveRows } from "../storage/sql.ts";
-import { recordStartMs, type Transaction } from "../storage/transaction.ts";
+import { recordStartMs, type DatabaseTransaction } from "../storage/transaction.ts";
 import { storeGaps, toGapRow } from "./gaps.ts";
 
 /** The agents of a new install start within about this time. The wait for them is no gap. */
@@ -22,17 +22,17 @@ type Streams = [stream: string, lastSequence: number][];
 export class NodeProgress {
   /** The gaps that the entered uploads stated or revealed. */
   readonly gaps: FlowGap[] = [];
-  readonly #tx: Transaction;
+  readonly #tx: DatabaseTransaction;
   readonly #nodes: Map<string, NodeRow>;
   /** The time before each new node's first upload. It matters only if the node had pods then, so it is not exported. */
   readonly #initialGaps: FlowGap[] = [];
 
-  private constructor(tx: Transaction, nodes: readonly NodeRow[]) {
+  private constructor(tx: DatabaseTransaction, nodes: readonly NodeRow[]) {
     this.#tx = tx;
     this.#nodes = new Map(nodes.map((node) => [node.name, node]));
   }
 
-  static async load(tx: Transaction, names: readonly string[]): Promise<NodeProgress> {
+  static async load(tx: DatabaseTransaction, names: readonly string[]): Promise<NodeProgress> {
     return new NodeProgress(tx, await loadRows(tx.db, "nodes", "name", names));
   }
 

@@ -4,7 +4,7 @@
  * rows by ever wider networks.
  */
 import { type Cidr, containsCidr, formatCidr, maskCidr, NOT_PUBLIC, parseCidr, siteOf } from "@bulrush/ip";
-import type { PodRanges } from "../naming/namer.ts";
+import type { PodRangeTries } from "../naming/namer.ts";
 
 /** The outside peers of one connection get this many rows at each prefix length, before the next one is used. */
 const MAX_ROWS_PER_PREFIX = 32;
@@ -14,7 +14,7 @@ const PREFIXES = { 4: [32, 24, 16, 8], 6: [128, 64, 48, 16] } as const;
  * Returns the networks by which an address may be grouped, narrowest first. None holds a pod's address, or both public
  * and private ones, because a rule for it would allow too much.
  */
-export function candidateNetworks(address: string, { sites }: PodRanges): string[] {
+export function candidateNetworks(address: string, { sites }: PodRangeTries): string[] {
   const host = parseCidr(address);
   if (host === undefined || sites.lookup(host) !== undefined) return [];
   const isMixed = (network: Cidr): boolean => {

@@ -10,7 +10,7 @@ import { sql } from "kysely";
 import { loadRunningLabelSets } from "../naming/leases.ts";
 import type { Database } from "../storage/database.ts";
 import { isOneOf, isPostgres } from "../storage/sql.ts";
-import { recordStartMs, type Transaction } from "../storage/transaction.ts";
+import { recordStartMs, type DatabaseTransaction } from "../storage/transaction.ts";
 import { evictFlows } from "./budgets.ts";
 import { deleteLeases, HAS_ENDED } from "./clean-up.ts";
 import { storeGaps, toGapRow } from "./gaps.ts";
@@ -46,7 +46,7 @@ interface Usage {
  * @param measuredBytes The size of a SQLite record.
  */
 export async function evictIfTooLarge(
-  tx: Transaction,
+  tx: DatabaseTransaction,
   limitBytes: number,
   measuredBytes: number | undefined,
 ): Promise<string | undefined> {
@@ -100,7 +100,7 @@ function withBuckets(usages: readonly Usage[], measuredBytes: number | undefined
   );
 }
 
-async function evictFromLargestBudget(tx: Transaction, owner: string, count: number): Promise<void> {
+async function evictFromLargestBudget(tx: DatabaseTransaction, owner: string, count: number): Promise<void> {
   const budget = await tx.db
     .selectFrom("budgets")
     .selectAll()
@@ -112,7 +112,7 @@ async function evictFromLargestBudget(tx: Transaction, owner: string, count: num
 }
 
 /** Flows stay, but may lack a name or labels. A replay then calls them unknown, so the gap costs no coverage. */
-async function evictNames(tx: Transaction, { owner: namespace, kind }: Usage, count: number): Promise<void> {
+async function evictNames(tx: DatabaseTransaction, { owner: namespace, kind }: Usage, count: number): Promise<void> {
   const { db, state, nowMs } = tx;
   if (kind === "leases") await deleteLeases(tx, sql`namespace = ${namespace} AND ${IS_EVICTABLE_LEASE}`, count);
   else await evictLabelSets(db, namespace, count);

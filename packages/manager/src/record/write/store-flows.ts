@@ -5,16 +5,16 @@
 import { addCount, getOrInsert, pushAll } from "@bulrush/base";
 import { connectionKey, type FlowDecision, type FlowPeer, localEnd, SERIAL } from "@bulrush/proto/flows";
 import { sql } from "kysely";
-import { identityOf } from "../naming/label-sets.ts";
-import type { NamedFlow, PodRanges } from "../naming/namer.ts";
+import { workloadHash } from "../naming/label-sets.ts";
+import type { NamedFlow, PodRangeTries } from "../naming/namer.ts";
 import type { Database } from "../storage/database.ts";
 import { digest } from "../storage/digest.ts";
 import { farSide, isDenial, toFlowRow, toIsolatingPolicyRows } from "../storage/flow-row.ts";
-import { type FlowRow, type IsolatingPolicyRow, type Outcome, SIDES } from "../storage/schema.ts";
+import { type FlowRow, type IsolatingPolicyRow, type ConnectionOutcome, SIDES } from "../storage/schema.ts";
 import { insertRows, loadRows, saveRows, selectRows } from "../storage/sql.ts";
-import type { Transaction } from "../storage/transaction.ts";
+import type { DatabaseTransaction } from "../storage/transaction.ts";
 import { budgetOf, type BudgetSpec, chargeBudgets, trimBudget } from "./budgets.ts";
-import { addCounts, type Observation } from "./counts.ts";
+import { addCounts, type FlowObservation } from "./counts.ts";
 import { type EndSerials, FlowEnds } from "./flow-ends.ts";
 import { storeGaps, toGapRow } from "./gaps.ts";
 import { cancelAttempts } from "./late-answers.ts";
@@ -43,9 +43,9 @@ export interface StoredPart {
 
 /** Stores flows whose nodes are in the table `nodes`. */
 export async function storeFlows(
-  tx: Transaction,
+  tx: DatabaseTransaction,
   flows: readonly NamedFlow[],
-  ranges: PodRanges,
+  ranges: PodRangeTries,
 ): Promise<StoredPart[]> {
   const parts = flows.flatMap((flow) => splitByOutcome(flow, outsideNetworksOf(flow, ranges)));
   const { fitting = [], oversized = [] } = Object.groupBy(parts, ({ size_bytes }) =>
@@ -71,13 +71,13 @@ function splitByOutcome(flow: NamedFlow, networks: readonly string[]): FlowPart[
     size_bytes: Buffer.byteLength(JSON.stringify(flow)),
   };
   const variant = variantKey(flow, networks.length > 0);
-  return (Object.entries(counts) as [Outcome, number][])
+  return (Object.entries(counts) as [ConnectionOutcome, number][])
     .filter(([, number]) => (flow.isOngoing ? number > 0 : number !== 0))
     .map(([outcome, number]) => ({ ...shared, outcome, count: number, variant_hash: digest(outcome + variant) }));
 }
 
 /** Stores parts, and then evicts from the budgets that they have exceeded. */
-async function storeParts(tx: Transaction, parts: readonly FlowPart[]): Promise<StoredPart[]> {
+async function storeParts(tx: DatabaseTransaction, parts: readonly FlowPart[]): Promise<StoredPart[]> {
   if (parts.length === 0) return [];
   const { db } = tx;
   const nodes = await loadRows(db, "nodes", "name", new Set(parts.map(({ flow }) => flow.node)));
@@ -87,7 +87,7 @@ async function storeParts(tx: Transaction, parts: readonly FlowPart[]): Promise<
   const ends = await FlowEnds.load(db, existingIds);
 
   const stored: StoredPart[] = [];
-  const observations: Observation[] = [];
+  const observations: FlowObservation[] = [];
   const lateAnswers = new Map<FlowRow, number>();
   const charges = new Map<FlowRow, BudgetSpec>();
   const isolatingPolicies: IsolatingPolicyRow[] = [];
@@ -119,7 +119,7 @@ async function storeParts(tx: Transaction, parts: readonly FlowPart[]): Promise<
 
 /** Returns the row of each part. New rows are not saved yet. */
 async function findOrCreateRows(
-  { db, state }: Transaction,
+  { db, state }: DatabaseTransaction,
   parts: readonly FlowPart[],
 ): Promise<Omit<StoredPart, "serials">[]> {
   const rowsByHash = new Map<string, Map<string, FlowRow>>();
@@ -162,13 +162,13 @@ function updateRow(row: FlowRow, flow: NamedFlow, nodeId: number): void {
   row.domain_reason = flow.domainReason ?? null;
 }
 
-function observationOf({ flow, count }: FlowPart, row: FlowRow, nodeId: number): Observation {
+function observationOf({ flow, count }: FlowPart, row: FlowRow, nodeId: number): FlowObservation {
   const isOpen = flow.isOngoing === true;
   const { firstMs, lastMs } = flow;
   return { flowId: row.id, nodeId, count: isOpen ? 0 : count, isOpen, isDenial: isDenial(row), firstMs, lastMs };
 }
 
-function outsideNetworksOf(flow: NamedFlow, ranges: PodRanges): string[] {
+function outsideNetworksOf(flow: NamedFlow, ranges: PodRangeTries): string[] {
   const far = flow[farSide(flow)];
   // The backends of a Service are few, and a draft needs their addresses.
   const isBackend = flow.direction === "egress" && flow.service !== undefined;
@@ -189,5 +189,5 @@ function variantKey(flow: NamedFlow, isGroupedByNetwork: boolean): string {
   const fieldsOf = (decision: FlowDecision | undefined): unknown =>
     decision && [decision.verdict, decision.tier, decision.policy, decision.rule, decision.by, decision.isolatedBy];
   const decisions = JSON.stringify([fieldsOf(flow.decision), fieldsOf(flow.staged), flow.loggedBy]);
-  return connectionKey(keyed, identityOf) + decisions;
+  return connectionKey(keyed, workloadHash) + decisions;
 }

@@ -21,19 +21,19 @@ import {
 } from "@bulrush/proto/flows";
 import { loadExpander } from "../naming/label-sets.ts";
 import { nameFlows, type NamingResult } from "../naming/name-flows.ts";
-import type { ClusterKnowledge, NodeReport } from "../naming/namer.ts";
+import type { ClusterKnowledge, NodeFlows } from "../naming/namer.ts";
 import type { Database } from "../storage/database.ts";
 import { SIDES } from "../storage/schema.ts";
 import { isOneOf } from "../storage/sql.ts";
-import type { Transaction } from "../storage/transaction.ts";
-import { addCounts, advanceFlows, type Observation } from "./counts.ts";
+import type { DatabaseTransaction } from "../storage/transaction.ts";
+import { addCounts, advanceFlows, type FlowObservation } from "./counts.ts";
 import { type EndUse, touchEnds } from "./flow-ends.ts";
 import { NodeProgress } from "./node-progress.ts";
 import { type StoredPart, storeFlows } from "./store-flows.ts";
 import type { Ticket, Tickets } from "./tickets.ts";
 
 /** An upload by the manager's clock. */
-export type Upload = FlowUpload & Pick<NodeReport, "isAuthenticated">;
+export type Upload = FlowUpload & Pick<NodeFlows, "isAuthenticated">;
 export type Receipt = Omit<UploadReceipt, "clockOffsetMs">;
 
 export interface StoredUploads {
@@ -59,7 +59,7 @@ interface CheckedRepeats {
 }
 
 export async function storeUploads(
-  tx: Transaction,
+  tx: DatabaseTransaction,
   uploads: readonly Upload[],
   options: StoreOptions,
 ): Promise<StoredUploads> {
@@ -118,11 +118,11 @@ async function checkRepeats(db: Database, uploads: readonly Upload[], tickets: T
 }
 
 async function storeRepeats(
-  tx: Transaction,
+  tx: DatabaseTransaction,
   nodeIds: ReadonlyMap<Upload, number>,
   checked: CheckedRepeats,
 ): Promise<void> {
-  const observations: Observation[] = [];
+  const observations: FlowObservation[] = [];
   const endUses: EndUse[] = [];
   for (const [upload, nodeId] of nodeIds) {
     const tickets = checked.tickets.get(upload) ?? [];

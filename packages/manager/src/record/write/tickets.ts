@@ -10,8 +10,8 @@ import { hash, randomBytes } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { endsOf, type RepeatedFlow, type UploadedFlow } from "@bulrush/proto/flows";
 import type { ClaimEvent, WatchBatch } from "../naming/cluster-watch.ts";
-import { addressOf, podNameOf, serviceAddressesOf, SLACK_MS } from "../naming/lease-index.ts";
-import { WAIT_MS } from "../naming/namer.ts";
+import { addressOfEnd, podNameOf, serviceAddressesOf, SLACK_MS } from "../naming/lease-index.ts";
+import { NAMING_WAIT_MS } from "../naming/namer.ts";
 import { HOUR_MS } from "../storage/buckets.ts";
 import { farSide, isDenial } from "../storage/flow-row.ts";
 import type { EndSerials } from "./flow-ends.ts";
@@ -81,7 +81,7 @@ export class Tickets {
   issue(uploaded: UploadedFlow, { part: { flow }, row, serials }: StoredPart): string | undefined {
     const ends = endsOf(uploaded);
     const subjects = [
-      ...ends.map(addressOf),
+      ...ends.map(addressOfEnd),
       ...ends.flatMap((end) => podNameOf(end) ?? []),
       ...serviceAddressesOf(uploaded),
     ];
@@ -112,7 +112,7 @@ export class Tickets {
     ) as Payload;
     if (firstMs < namedAsOfMs || !this.#areNamesCurrent(node, namedAsOfMs, dependencies)) return undefined;
     // A starting pod may already have the far end's address. Only a whole flow can wait for its status.
-    const mustWait = this.#nodesWithStartingPods.has(farNode) && this.#nowMs - lastMs < WAIT_MS.address;
+    const mustWait = this.#nodesWithStartingPods.has(farNode) && this.#nowMs - lastMs < NAMING_WAIT_MS.address;
     return mustWait ? undefined : { flowId, serials: { source, destination }, isOpen, isDenial: isDenied };
   }
 

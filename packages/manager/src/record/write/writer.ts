@@ -3,13 +3,13 @@ import { assert } from "@bulrush/base";
 import { type Cidr, CidrTrie, maskCidr, parseCidr } from "@bulrush/ip";
 import type { WatchBatch } from "../naming/cluster-watch.ts";
 import { addUnseenLeases, applyEvents, endMissingLeases } from "../naming/leases.ts";
-import type { PodRanges } from "../naming/namer.ts";
+import type { PodRangeTries } from "../naming/namer.ts";
 import { addWatchPeriod, lastWatchedMs, loadWatchPeriods } from "../naming/watch-periods.ts";
 import { isDamage, SQLITE_CORRUPT } from "../storage/damage.ts";
-import { type Database, type Location, openDatabase } from "../storage/database.ts";
+import { type Database, type DatabaseLocation, openDatabase } from "../storage/database.ts";
 import { migrate } from "../storage/migrations.ts";
 import { divideSpace, limitJournal, type SqliteSpace, usedBytes } from "../storage/sqlite-space.ts";
-import { initialState, transact, type Transaction } from "../storage/transaction.ts";
+import { initialState, transact, type DatabaseTransaction } from "../storage/transaction.ts";
 import { type CleanUpStep, startCleanUp } from "./clean-up.ts";
 import { DEFAULT_LIMIT_BYTES, evictIfTooLarge } from "./storage-limit.ts";
 import { storeChanges } from "./store-changes.ts";
@@ -22,7 +22,7 @@ const SIZE_CHECK_INTERVAL_MS = 60_000;
 const MAX_EVICTIONS = 15;
 
 /** The input of one transaction. */
-export interface Batch extends WatchBatch {
+export interface WriteBatch extends WatchBatch {
   readonly nowMs: number;
   /** Empty unless `watchedFromMs` is set. */
   readonly uploads: readonly Upload[];
@@ -44,8 +44,8 @@ export interface Committed extends StoredUploads {
  * overlap. After any of them rejects, the next batch must start a snapshot.
  */
 export class Writer {
-  readonly #location: Location;
-  readonly #ranges: PodRanges = { networks: new CidrTrie(), sites: new CidrTrie() };
+  readonly #location: DatabaseLocation;
+  readonly #ranges: PodRangeTries = { networks: new CidrTrie(), sites: new CidrTrie() };
   #tickets = new Tickets();
   #db: Database | undefined;
   /** Undefined on PostgreSQL. */
@@ -57,12 +57,12 @@ export class Writer {
   #nextCleanUpStep: CleanUpStep | undefined;
   #sizeCheckedMs = -Infinity;
 
-  constructor(location: Location) {
+  constructor(location: DatabaseLocation) {
     this.#location = location;
   }
 
   /** Creates the tables if they are missing, and stores a batch in one transaction. */
-  commit(batch: Batch): Promise<Committed> {
+  commit(batch: WriteBatch): Promise<Committed> {
     const { nowMs } = batch;
     return this.#guard(async (db) => {
       if (!this.#isMigrated) await migrate(db, { ...initialState(nowMs), lost_from_ms: this.#lostFromMs(nowMs) });
@@ -92,7 +92,7 @@ export class Writer {
     await db?.destroy();
   }
 
-  async #store(tx: Transaction, batch: Batch): Promise<StoredUploads> {
+  async #store(tx: DatabaseTransaction, batch: WriteBatch): Promise<StoredUploads> {
     const { nowMs, watchedFromMs, starting, uploads, isExported } = batch;
     const earlierPeriods = await loadWatchPeriods(tx.db);
     await this.#followCluster(tx, batch, lastWatchedMs(earlierPeriods));
@@ -102,7 +102,7 @@ export class Writer {
     return storeUploads(tx, uploads, { cluster, tickets: this.#tickets, isExported });
   }
 
-  async #followCluster(tx: Transaction, batch: WatchBatch, watchedMs: number): Promise<void> {
+  async #followCluster(tx: DatabaseTransaction, batch: WatchBatch, watchedMs: number): Promise<void> {
     if (batch.startsSnapshot) {
       this.#foundIds = new Set();
       this.#hasSnapshot = true;
@@ -122,7 +122,7 @@ export class Writer {
   }
 
   /** Evicts while the record may be too large, and returns the last owner that lost data. */
-  async #makeRoom(db: Database, { nowMs, uploads }: Batch): Promise<string | undefined> {
+  async #makeRoom(db: Database, { nowMs, uploads }: WriteBatch): Promise<string | undefined> {
     const limitBytes = this.#space?.dataBytes ?? this.#location.limitBytes ?? DEFAULT_LIMIT_BYTES.postgres;
     const isCheckDue = Math.abs(nowMs - this.#sizeCheckedMs) >= SIZE_CHECK_INTERVAL_MS;
     let evictedOwner: string | undefined;

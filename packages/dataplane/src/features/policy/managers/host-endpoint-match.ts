@@ -5,7 +5,7 @@ import { isValidInterfaceName } from "../../../kernel/interface-names.ts";
 import type { Interface } from "../../../kernel/interfaces.ts";
 
 /** The assignment of host endpoints to interfaces. */
-export interface HostEndpointMatch {
+export interface InterfaceAssignment {
   /** Host endpoint IDs by interface name. */
   readonly byInterface: ReadonlyMap<string, string>;
   /** ID of the wildcard (`*`) host endpoint, which covers every interface that has no endpoint of its own. */
@@ -24,8 +24,8 @@ export interface HostEndpointMatch {
 export function matchHostEndpoints(
   endpoints: ReadonlyMap<string, DataplaneHostEndpoint>,
   interfaces: Iterable<Interface>,
-  previous: HostEndpointMatch["byInterface"] = new Map(),
-): HostEndpointMatch {
+  previous: InterfaceAssignment["byInterface"] = new Map(),
+): InterfaceAssignment {
   const sortedInterfaces = [...interfaces].sort((a, b) => compareStrings(a.name, b.name));
   const byInterface = new Map<string, string>();
   let wildcard: string | undefined;
@@ -56,6 +56,6 @@ export function interfacesOf(endpoint: DataplaneHostEndpoint, interfaces: readon
 }
 
 /** Returns true if a host endpoint covers any interface. */
-export function hasInterfaces({ byInterface, wildcard }: HostEndpointMatch): boolean {
+export function hasInterfaces({ byInterface, wildcard }: InterfaceAssignment): boolean {
   return byInterface.size > 0 || wildcard !== undefined;
 }

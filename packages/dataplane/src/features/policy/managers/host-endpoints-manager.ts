@@ -9,7 +9,7 @@ import { type Layer, layered } from "../render/layer.ts";
 import { endpointChain } from "../render/names.ts";
 import { CHAIN } from "../render/topology.ts";
 import { workloadMatches } from "../render/workload-match.ts";
-import { type HostEndpointMatch, matchHostEndpoints } from "./host-endpoint-match.ts";
+import { type InterfaceAssignment, matchHostEndpoints } from "./host-endpoint-match.ts";
 import type { Manager } from "./manager.ts";
 import type { PodNetworkManager } from "./pod-network-manager.ts";
 import type { PolicyGroups } from "./policy-groups.ts";
@@ -68,7 +68,7 @@ export class HostEndpointsManager implements Manager {
   readonly #groups: PolicyGroups;
   readonly #endpoints = new Map<string, DataplaneHostEndpoint>();
   #registered = new Set<string>();
-  #match: HostEndpointMatch = { byInterface: new Map(), wildcard: undefined };
+  #match: InterfaceAssignment = { byInterface: new Map(), wildcard: undefined };
   #dirty = true;
 
   constructor(
@@ -95,12 +95,12 @@ export class HostEndpointsManager implements Manager {
   }
 
   /** The assignment of host endpoints to interfaces, as of the last `completeDeferredWork()`. */
-  get match(): HostEndpointMatch {
+  get match(): InterfaceAssignment {
     return this.#match;
   }
 
   /** Sets the assignment of a previous run. Call it before the first `completeDeferredWork()`. */
-  restoreMatch(byInterface: HostEndpointMatch["byInterface"]): void {
+  restoreMatch(byInterface: InterfaceAssignment["byInterface"]): void {
     this.#match = { byInterface, wildcard: undefined };
   }
 

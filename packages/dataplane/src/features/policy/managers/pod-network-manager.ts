@@ -15,7 +15,7 @@ import {
 } from "../render/bridge-chains.ts";
 import { addressKey, setElements } from "../render/statements.ts";
 import type { Topology } from "../render/topology.ts";
-import { isWithin, withoutOverlaps } from "../render/without-overlaps.ts";
+import { createCidrTest, withoutOverlaps } from "../render/without-overlaps.ts";
 import { POD_SETS } from "../render/workload-match.ts";
 import { decidesEveryPacket } from "../unconditional-rule.ts";
 import { Listeners } from "../../../kernel/listeners.ts";
@@ -150,7 +150,7 @@ export class PodNetworkManager implements Manager {
     const { bridges, cidrs, external, foreign, interfaces } = this.#network;
     if (foreign.length > 0 && bridges.includes(interfaceName)) return false;
     if (interfaces.includes(interfaceName)) return true;
-    return !external.includes(interfaceName) && isWithin(cidrs)(text);
+    return !external.includes(interfaceName) && createCidrTest(cidrs)(text);
   }
 
   /**

@@ -10,7 +10,7 @@ import {
   groupChain,
   type GroupedTier,
   groupPolicies,
-  type PolicyGroup,
+  type ChainGroup,
   renderGroupChain,
 } from "../render/policy-groups.ts";
 import type { Manager } from "./manager.ts";
@@ -81,7 +81,7 @@ export class PolicyGroups implements Manager {
     this.#unused.clear();
   }
 
-  #retain(layer: Layer, direction: Direction, group: PolicyGroup): string {
+  #retain(layer: Layer, direction: Direction, group: ChainGroup): string {
     const name = layered(layer, groupChain(direction, group));
     const count = this.#refCounts.get(name);
     this.#refCounts.set(name, (count ?? 0) + 1);

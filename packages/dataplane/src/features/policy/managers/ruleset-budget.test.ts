@@ -34,7 +34,7 @@ test("lets one namespace use the whole limit, and does not charge global policie
   assert.deepEqual(rejected(), []);
 });
 
-test("sheds the costliest policy of the namespace that exceeds its share, until another needs less", async () => {
+test("rejects the costliest policy of the namespace that exceeds its share, until another needs less", async () => {
   const { rejected, resize } = await start({ "np/a/x": 45, "np/a/y": 30, "np/b/x": 20, "np/c/x": 20 });
   assert.deepEqual(rejected(), ["a/x"]);
   await resize("np/b/x", 5);
@@ -51,7 +51,7 @@ for (const [action, ruleCount] of [
   ["deny", 1],
   ["pass", 1],
 ] as const)
-  test(`a shed policy with ${action} rules ${ruleCount === 0 ? "does nothing" : "drops all traffic"}`, async () => {
+  test(`a rejected policy with ${action} rules ${ruleCount === 0 ? "does nothing" : "drops all traffic"}`, async () => {
     const { host, rejected } = await start({ "np/a/x": 101 }, action);
     assert.deepEqual(rejected(), ["a/x"]);
     const chain = host

@@ -25,7 +25,7 @@ const MERGE_LENGTH = 16;
  * Consecutive policies of a tier. A group of two or more policies has its own chain, which all endpoints with that
  * group share.
  */
-export type PolicyGroup = readonly PolicyID[];
+export type ChainGroup = readonly PolicyID[];
 
 /**
  * Splits a tier's ordered policies into runs with equal selectors. An unknown selector equals no other. If that leaves
@@ -34,7 +34,7 @@ export type PolicyGroup = readonly PolicyID[];
 export function groupPolicies(
   policies: readonly PolicyID[],
   selectorOf: (id: PolicyID) => string | undefined,
-): PolicyGroup[] {
+): ChainGroup[] {
   const groups: PolicyID[][] = [];
   let previousSelector: string | undefined;
   for (const id of policies) {
@@ -51,8 +51,8 @@ export function groupPolicies(
  * Merges consecutive policy groups that each contain a single policy. A hash of the policy's name decides where a group
  * ends, so endpoints with similar policies share most groups, and adding a policy rewrites few rules.
  */
-function mergeSingles(groups: readonly PolicyGroup[]): PolicyGroup[] {
-  const merged: PolicyGroup[] = [];
+function mergeSingles(groups: readonly ChainGroup[]): ChainGroup[] {
+  const merged: ChainGroup[] = [];
   let open: PolicyID[] | undefined;
   for (const group of groups) {
     const [id] = group;
@@ -72,7 +72,7 @@ function mergeSingles(groups: readonly PolicyGroup[]): PolicyGroup[] {
  * Returns the chain name of a policy group, without a prefix such as "filter-". A group with one policy uses that
  * policy's chain. Otherwise, the name contains a hash of the policy IDs.
  */
-export function groupChain(direction: Direction, group: PolicyGroup): string {
+export function groupChain(direction: Direction, group: ChainGroup): string {
   const [only, second] = group;
   if (only !== undefined && second === undefined) return policyChain(direction, only);
   return `${direction === "ingress" ? "cali-gi-" : "cali-go-"}${digestOf(group.map(shortPolicyId).join("\n"))}`;
@@ -91,7 +91,7 @@ const digestOf = memoize(4096, (ids: string) => hash("sha3-224", `${ids}\n`, "ba
 export function renderGroupChain(
   layer: Layer,
   direction: Direction,
-  group: PolicyGroup,
+  group: ChainGroup,
   { marks }: DataplaneConfig,
 ): ChainState {
   const decided = marks.accept + marks.pass;
@@ -111,5 +111,5 @@ export interface GroupedTier {
   readonly name: string;
   readonly defaultAction: TierInfo["default_action"];
   /** The tier's policy groups. Never empty, because tiers without enforced policies are omitted. */
-  readonly groups: readonly PolicyGroup[];
+  readonly groups: readonly ChainGroup[];
 }

@@ -7,7 +7,7 @@
  * Apart from deferred removals and a sharded set that is shrinking, the shape depends only on the current members, so a
  * restarted agent renders the same ruleset.
  */
-export interface SetShape {
+export interface IpSetLayout {
   /** Names of the nftables sets that hold the IP set's members. */
   readonly names: readonly string[];
   /** Name of the set of this host's addresses. Present if the IP set is that of a `nodes` peer which selects this node. */
@@ -15,4 +15,4 @@ export interface SetShape {
 }
 
 /** Resolves an IP set ID to its kernel sets. The calculation graph sends each IP set before any rule that uses it. */
-export type SetLookup = (id: string) => SetShape;
+export type SetLookup = (id: string) => IpSetLayout;

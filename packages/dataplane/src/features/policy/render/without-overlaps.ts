@@ -6,7 +6,7 @@ export function withoutOverlaps(texts: readonly string[]): string[] {
 }
 
 /** Returns a test for whether an address is in one of the CIDRs. Invalid text matches nothing. */
-export function isWithin(ranges: readonly string[]): (text: string) => boolean {
+export function createCidrTest(ranges: readonly string[]): (text: string) => boolean {
   const cidrs = ranges.flatMap((cidr) => parseCidr(cidr) ?? []);
   return (text) => {
     const address = parseAddress(text);

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Endpoint, formatEndpoint, parseEndpoint } from "./endpoint.ts";
+import { type EtcdEndpoint, formatEndpoint, parseEndpoint } from "./endpoint.ts";
 
-const ROWS: readonly (readonly [text: string, isSecureByDefault: boolean, want: Endpoint | undefined])[] = [
+const ROWS: readonly (readonly [text: string, isSecureByDefault: boolean, want: EtcdEndpoint | undefined])[] = [
   ["http://a:2379", true, { host: "a", port: 2379, isSecure: false }],
   ["https://a.example:1/", false, { host: "a.example", port: 1, isSecure: true }],
   ["HTTPS://a:1", false, { host: "a", port: 1, isSecure: true }],

@@ -1,7 +1,7 @@
 import { joinHostPort } from "@bulrush/base";
 
 /** The address of an etcd cluster member. */
-export interface Endpoint {
+export interface EtcdEndpoint {
   readonly host: string;
   readonly port: number;
   readonly isSecure: boolean;
@@ -10,7 +10,7 @@ export interface Endpoint {
 const DEFAULT_PORT = 2379;
 
 /** Parses `[http[s]://]HOST[:PORT]`. The port defaults to 2379. Returns undefined for invalid input. */
-export function parseEndpoint(text: string, isSecureByDefault: boolean): Endpoint | undefined {
+export function parseEndpoint(text: string, isSecureByDefault: boolean): EtcdEndpoint | undefined {
   const scheme = /^([a-z]+):\/\//i.exec(text)?.[1]?.toLowerCase();
   if (scheme !== undefined && scheme !== "http" && scheme !== "https") return undefined;
   const rest = scheme === undefined ? text : text.slice(scheme.length + "://".length);
@@ -25,6 +25,6 @@ export function parseEndpoint(text: string, isSecureByDefault: boolean): Endpoin
 }
 
 /** Formats an endpoint as `http[s]://HOST:PORT`. */
-export function formatEndpoint({ host, port, isSecure }: Endpoint): string {
+export function formatEndpoint({ host, port, isSecure }: EtcdEndpoint): string {
   return `${isSecure ? "https" : "http"}://${joinHostPort(host, port)}`;
 }

@@ -6,7 +6,7 @@ import { datastoreCodeOf } from "../../../api/errors.ts";
 import { rangePages } from "../range-pages.ts";
 import { header, ScriptedEtcd } from "../testing/scripted-etcd.ts";
 import { EtcdClient } from "./etcd-client.ts";
-import type { KeyValue } from "./messages.ts";
+import type { EtcdKeyValue } from "./messages.ts";
 import { RANGE, TXN } from "./rpc.ts";
 
 const NEVER = new AbortController().signal;
@@ -186,7 +186,7 @@ test("close() makes later calls fail", async () => {
   assert.equal(await codeOf(client.call(RANGE, KEY, NEVER)), "DATASTORE_FAILED");
 });
 
-function pair(name: string, bytes = 1): KeyValue {
+function pair(name: string, bytes = 1): EtcdKeyValue {
   return { key: Buffer.from(name), value: Buffer.alloc(bytes), create_revision: 1n, mod_revision: 1n };
 }
 

@@ -3,16 +3,16 @@ import type { DatastoreContext } from "../../../api/context.ts";
 import { DatastoreError } from "../../../api/errors.ts";
 import type { EtcdDatastoreConfig } from "../etcd-config.ts";
 import { readCredentials } from "./credentials.ts";
-import { type Endpoint, formatEndpoint } from "./endpoint.ts";
+import { type EtcdEndpoint, formatEndpoint } from "./endpoint.ts";
 import { findEndpoints, hasCertificates } from "./find-endpoints.ts";
-import { Member, type WatchCall } from "./member.ts";
-import type { Method } from "./rpc.ts";
+import { EtcdMember, type WatchCall } from "./member.ts";
+import type { RpcMethod } from "./rpc.ts";
 import { isChannelClosed, isMemberUnavailable, isTokenExpired, rpcError } from "./rpc-error.ts";
 
 /** A watch stream and the etcd member that serves it. */
 export interface OpenWatch {
   readonly call: WatchCall;
-  readonly member: Member;
+  readonly member: EtcdMember;
 }
 
 /**
@@ -23,13 +23,13 @@ export interface OpenWatch {
 export class EtcdClient {
   readonly #config: EtcdDatastoreConfig;
   readonly #context: DatastoreContext;
-  #endpoints: readonly Endpoint[] = [];
+  #endpoints: readonly EtcdEndpoint[] = [];
   /** Index of the etcd endpoint to connect to next. */
   #next: number;
   /** Connection attempts since the endpoints were last resolved. */
   #connectAttempts = 0;
-  #member: Member | undefined;
-  #connecting: Promise<Member> | undefined;
+  #member: EtcdMember | undefined;
+  #connecting: Promise<EtcdMember> | undefined;
   #isClosed = false;
 
   constructor(config: EtcdDatastoreConfig, context: DatastoreContext) {
@@ -44,7 +44,7 @@ export class EtcdClient {
    * applied before the connection broke.
    */
   async call<Request extends object, Response>(
-    method: Method<Request, Response>,
+    method: RpcMethod<Request, Response>,
     request: Request,
     signal: AbortSignal,
   ): Promise<Response> {
@@ -88,7 +88,7 @@ export class EtcdClient {
   }
 
   /** Disconnects from an unavailable member so that new calls use the next endpoint. In-flight calls continue. */
-  failOver(member: Member): void {
+  failOver(member: EtcdMember): void {
     if (this.#member !== member) return;
     this.#member = undefined;
     member.close();
@@ -102,7 +102,7 @@ export class EtcdClient {
     this.#member = undefined;
   }
 
-  #connect(signal: AbortSignal): Promise<Member> {
+  #connect(signal: AbortSignal): Promise<EtcdMember> {
     if (this.#member !== undefined) return Promise.resolve(this.#member);
     this.#connecting ??= this.#open().finally(() => {
       this.#connecting = undefined;
@@ -110,7 +110,7 @@ export class EtcdClient {
     return abortable(this.#connecting, signal);
   }
 
-  async #open(): Promise<Member> {
+  async #open(): Promise<EtcdMember> {
     const config = this.#config;
     const { clock, logger } = this.#context;
     if (
@@ -131,7 +131,7 @@ export class EtcdClient {
     if (this.#isClosed) throw new DatastoreError("The datastore is closed", { code: "DATASTORE_FAILED" });
     const { username, password } = config;
     const login = username === undefined || password === undefined ? undefined : { username, password };
-    this.#member = new Member({ endpoint, credentials, login, clock });
+    this.#member = new EtcdMember({ endpoint, credentials, login, clock });
     return this.#member;
   }
 }

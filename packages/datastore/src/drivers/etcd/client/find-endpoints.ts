@@ -2,7 +2,7 @@ import { resolveSrv } from "node:dns/promises";
 import { messageOf } from "@bulrush/base";
 import { DatastoreError } from "../../../api/errors.ts";
 import type { EtcdDatastoreConfig } from "../etcd-config.ts";
-import { type Endpoint, parseEndpoint } from "./endpoint.ts";
+import { type EtcdEndpoint, parseEndpoint } from "./endpoint.ts";
 
 /** Resolves DNS SRV records. Rejects with `code` ENOTFOUND or ENODATA if no records exist. */
 export type ResolveSrv = (name: string) => Promise<readonly { readonly name: string; readonly port: number }[]>;
@@ -22,12 +22,12 @@ export function hasCertificates(config: EtcdDatastoreConfig): boolean {
 export async function findEndpoints(
   config: EtcdDatastoreConfig,
   resolve: ResolveSrv = resolveSrv,
-): Promise<readonly Endpoint[]> {
+): Promise<readonly EtcdEndpoint[]> {
   const { endpoints = [], discoverySrv } = config;
   const isSecure = hasCertificates(config);
   if (discoverySrv === undefined)
     return endpoints.map((text) => parseEndpoint(text, isSecure)).filter((endpoint) => endpoint !== undefined);
-  const found: Endpoint[] = [];
+  const found: EtcdEndpoint[] = [];
   const errors: string[] = [];
   for (const [service, secure] of [["_etcd-client-ssl", true] as const, ["_etcd-client", false] as const]) {
     if (isSecure && !secure) continue;

@@ -9,8 +9,8 @@ import {
 import { abortable, type Clock, joinHostPort } from "@bulrush/base";
 import { DatastoreError } from "../../../api/errors.ts";
 import { serverNameOptions } from "./credentials.ts";
-import { type Endpoint, formatEndpoint } from "./endpoint.ts";
-import { AUTHENTICATE, type Method, STATUS, WATCH } from "./rpc.ts";
+import { type EtcdEndpoint, formatEndpoint } from "./endpoint.ts";
+import { AUTHENTICATE, type RpcMethod, STATUS_METHOD, WATCH } from "./rpc.ts";
 import { detailsOf } from "./rpc-error.ts";
 
 /** The timeout of each unary request, including the time to connect. */
@@ -39,7 +39,7 @@ export interface Login {
 }
 
 export interface MemberOptions {
-  readonly endpoint: Endpoint;
+  readonly endpoint: EtcdEndpoint;
   /** TLS credentials, set for https endpoints. */
   readonly credentials: ChannelCredentials | undefined;
   readonly login: Login | undefined;
@@ -52,7 +52,7 @@ const NEVER = new AbortController().signal;
 export type WatchCall = ClientDuplexStream<Buffer, Buffer>;
 
 /** A gRPC channel to one etcd member. The channel reconnects automatically. */
-export class Member {
+export class EtcdMember {
   /** The endpoint URL, for logs and errors. */
   readonly name: string;
   readonly #client: Client;
@@ -74,7 +74,7 @@ export class Member {
 
   /** Sends a unary request. Rejects with a gRPC error, DATASTORE_TIMEOUT, DATASTORE_MALFORMED or the abort reason. */
   async call<Request extends object, Response>(
-    method: Method<Request, Response>,
+    method: RpcMethod<Request, Response>,
     request: Request,
     signal: AbortSignal,
   ): Promise<Response> {
@@ -97,7 +97,7 @@ export class Member {
    * 3.5.8, etcd could send the progress response ahead of those events.
    */
   isProgressSafe(): Promise<boolean> {
-    this.#isProgressSafe ??= this.call(STATUS, {}, NEVER).then(
+    this.#isProgressSafe ??= this.call(STATUS_METHOD, {}, NEVER).then(
       ({ version }) => isProgressSafe(version),
       () => {
         this.#isProgressSafe = undefined;
@@ -146,7 +146,7 @@ export class Member {
   }
 
   async #send<Request extends object, Response>(
-    method: Method<Request, Response>,
+    method: RpcMethod<Request, Response>,
     request: Request,
     metadata: Metadata,
     signal: AbortSignal,

@@ -6,7 +6,7 @@ export interface ResponseHeader {
 }
 
 /** A stored etcd entry (mvccpb.KeyValue). */
-export interface KeyValue {
+export interface EtcdKeyValue {
   readonly key: Buffer;
   readonly create_revision: bigint;
   readonly mod_revision: bigint;
@@ -25,7 +25,7 @@ export interface RangeRequest {
 
 export interface RangeResponse {
   readonly header: ResponseHeader | undefined;
-  readonly kvs: readonly KeyValue[];
+  readonly kvs: readonly EtcdKeyValue[];
   readonly more: boolean;
   readonly count: number;
 }
@@ -53,7 +53,7 @@ export const COMPARE_GREATER = 1;
 export const TARGET_VERSION = 0;
 export const TARGET_MOD = 2;
 
-export interface Compare {
+export interface EtcdCompare {
   readonly result: number;
   readonly target: number;
   readonly key: Buffer;
@@ -63,7 +63,7 @@ export interface Compare {
 }
 
 export interface TxnRequest {
-  readonly compare: readonly Compare[];
+  readonly compare: readonly EtcdCompare[];
   readonly success: readonly RequestOp[];
 }
 
@@ -82,7 +82,7 @@ interface WatchCreateRequest {
   readonly fragment: boolean;
 }
 
-export interface WatchRequest {
+export interface EtcdWatchRequest {
   readonly create_request?: WatchCreateRequest;
   readonly progress_request?: object;
 }
@@ -92,7 +92,7 @@ export const EVENT_DELETE = 1;
 
 export interface Event {
   readonly type: number;
-  readonly kv: KeyValue | undefined;
+  readonly kv: EtcdKeyValue | undefined;
 }
 
 /** The watch ID in a response to a progress request, which applies to all watches on the stream. */

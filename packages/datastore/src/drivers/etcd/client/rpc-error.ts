@@ -34,7 +34,7 @@ function isServiceError(error: unknown): error is ServiceError {
 }
 
 /** Returns the gRPC status code, or undefined if the error is not a gRPC error. */
-export function statusOf(error: unknown): number | undefined {
+export function grpcStatusOf(error: unknown): number | undefined {
   return isServiceError(error) ? error.code : undefined;
 }
 
@@ -52,7 +52,7 @@ export function codeForMessage(text: string): DatastoreErrorCode | undefined {
 export function rpcError(op: string, endpoint: string, error: unknown): DatastoreError {
   if (error instanceof DatastoreError) return error;
   const details = withoutNodeAdvice(detailsOf(error));
-  const code = codeForMessage(details) ?? CODES_BY_STATUS[statusOf(error) ?? -1] ?? "DATASTORE_FAILED";
+  const code = codeForMessage(details) ?? CODES_BY_STATUS[grpcStatusOf(error) ?? -1] ?? "DATASTORE_FAILED";
   return new DatastoreError(`${op} request to etcd at ${endpoint} failed: ${details}`, {
     code,
     op,
@@ -63,14 +63,14 @@ export function rpcError(op: string, endpoint: string, error: unknown): Datastor
 
 /** Returns true if the etcd member is unreachable, has no leader or timed out, so that failover may help. */
 export function isMemberUnavailable(error: unknown): boolean {
-  const code = statusOf(error);
+  const code = grpcStatusOf(error);
   if (code === status.UNAVAILABLE || code === status.DEADLINE_EXCEEDED) return true;
   return datastoreCodeOf(error) === "DATASTORE_TIMEOUT";
 }
 
 /** Returns true if the request was never sent because a concurrent failover had closed the channel. */
 export function isChannelClosed(error: unknown): boolean {
-  return statusOf(error) === undefined && detailsOf(error) === "Channel has been shut down";
+  return grpcStatusOf(error) === undefined && detailsOf(error) === "Channel has been shut down";
 }
 
 /** Returns true if etcd rejected the auth token, so that authenticating again may help. */

@@ -66,7 +66,7 @@ interface Codec<Message> {
 }
 
 /** A gRPC method of etcd. */
-export interface Method<Request, Response> {
+export interface RpcMethod<Request, Response> {
   readonly path: string;
   /** The operation name used in error messages, such as "Read". */
   readonly op: string;
@@ -78,22 +78,25 @@ export interface Method<Request, Response> {
   readonly response: Codec<Response>;
 }
 
-export const RANGE: Method<etcd.RangeRequest, etcd.RangeResponse> = method("KV", "Range", "Read");
-export const TXN: Method<etcd.TxnRequest, etcd.TxnResponse> = { ...method("KV", "Txn", "Write"), isRetryable: false };
-export const WATCH: Method<etcd.WatchRequest, etcd.WatchResponse> = method("Watch", "Watch", "Watch");
-export const STATUS: Method<object, etcd.StatusResponse> = method("Maintenance", "Status", "Get status");
-export const LEASE_GRANT: Method<etcd.LeaseGrantRequest, etcd.LeaseGrantResponse> = method(
+export const RANGE: RpcMethod<etcd.RangeRequest, etcd.RangeResponse> = method("KV", "Range", "Read");
+export const TXN: RpcMethod<etcd.TxnRequest, etcd.TxnResponse> = {
+  ...method("KV", "Txn", "Write"),
+  isRetryable: false,
+};
+export const WATCH: RpcMethod<etcd.EtcdWatchRequest, etcd.WatchResponse> = method("Watch", "Watch", "Watch");
+export const STATUS_METHOD: RpcMethod<object, etcd.StatusResponse> = method("Maintenance", "Status", "Get status");
+export const LEASE_GRANT: RpcMethod<etcd.LeaseGrantRequest, etcd.LeaseGrantResponse> = method(
   "Lease",
   "LeaseGrant",
   "Grant lease",
 );
-export const AUTHENTICATE: Method<etcd.AuthenticateRequest, etcd.AuthenticateResponse> = method(
+export const AUTHENTICATE: RpcMethod<etcd.AuthenticateRequest, etcd.AuthenticateResponse> = method(
   "Auth",
   "Authenticate",
   "Authenticate",
 );
 
-function method<Request, Response>(service: string, name: string, op: string): Method<Request, Response> {
+function method<Request, Response>(service: string, name: string, op: string): RpcMethod<Request, Response> {
   const path = `/etcdserverpb.${service}/${name}`;
   return { path, op, isRetryable: true, request: codec(`${name}Request`), response: codec(`${name}Response`) };
 }

@@ -13,10 +13,10 @@ import {
   type RangeResponse,
   type TxnRequest,
   type TxnResponse,
-  type WatchRequest,
+  type EtcdWatchRequest,
   type WatchResponse,
 } from "../client/messages.ts";
-import { AUTHENTICATE, type Method, RANGE, STATUS, TXN, WATCH } from "../client/rpc.ts";
+import { AUTHENTICATE, type RpcMethod, RANGE, STATUS_METHOD, TXN, WATCH } from "../client/rpc.ts";
 
 /** A scripted RPC outcome: a response, a gRPC error, or "silent" to never respond. */
 type Scripted<T> = T | Partial<StatusObject> | "silent";
@@ -24,7 +24,7 @@ type Scripted<T> = T | Partial<StatusObject> | "silent";
 /** The server side of a watch stream. */
 export interface ScriptedWatch {
   /** The requests received on this stream so far. */
-  readonly requests: WatchRequest[];
+  readonly requests: EtcdWatchRequest[];
   /** Resolves once `count` requests have been received. */
   received(count: number): Promise<void>;
   send(response: Partial<WatchResponse>): void;
@@ -90,7 +90,7 @@ export class ScriptedEtcd {
       range: define(RANGE.path, false),
       txn: define(TXN.path, false),
       authenticate: define(AUTHENTICATE.path, false),
-      status: define(STATUS.path, false),
+      status: define(STATUS_METHOD.path, false),
       watch: define(WATCH.path, true),
     };
     server.addService(
@@ -113,7 +113,7 @@ export class ScriptedEtcd {
           token: "",
           ...asObject(script.onAuthenticate?.(request)),
         })),
-        status: unary(STATUS, () => ({ header: header(1), version: script.version ?? "3.6.8" })),
+        status: unary(STATUS_METHOD, () => ({ header: header(1), version: script.version ?? "3.6.8" })),
         watch: (call: ServerDuplexStream<Buffer, Buffer>) => etcd.#accept(call),
       } as never,
     );
@@ -148,7 +148,7 @@ export class ScriptedEtcd {
   }
 
   #accept(call: ServerDuplexStream<Buffer, Buffer>): void {
-    const requests: WatchRequest[] = [];
+    const requests: EtcdWatchRequest[] = [];
     let wake: (() => void) | undefined;
     call.on("data", (bytes: Buffer) => {
       requests.push(WATCH.request.decode(bytes));
@@ -186,7 +186,7 @@ function asObject<T>(scripted: Scripted<T> | undefined): object {
 }
 
 function unary<Request, Response extends object>(
-  { request, response }: Method<Request, Response>,
+  { request, response }: RpcMethod<Request, Response>,
   handler: (request: Request, token: string | undefined) => Response,
 ): handleUnaryCall<Buffer, Buffer> {
   return (call, callback) => {

@@ -1,6 +1,6 @@
 /** Decides what a manifest file contains after a write. A resource is replaced as a whole; no YAML is edited. */
 import { tryParseJson } from "@bulrush/base";
-import { identityOf } from "@bulrush/convert";
+import { resourceIdentity } from "@bulrush/convert";
 import { formatYaml } from "@bulrush/kube/yaml";
 import type { Resource } from "@bulrush/model";
 import { itemsOf } from "../../../manifest/list-items.ts";
@@ -26,7 +26,9 @@ export function hasOneObject(text: string): boolean {
 export function withDocumentReplaced(text: string, resource: Resource): string | undefined {
   const isOwnDocument = (document: string): boolean =>
     hasOneObject(document) &&
-    parseManifest(document, "").resources.some((entry) => identityOf(entry.resource) === identityOf(resource));
+    parseManifest(document, "").resources.some(
+      (entry) => resourceIdentity(entry.resource) === resourceIdentity(resource),
+    );
   const json = tryParseJson(text) as object | undefined;
   if (json === undefined) {
     const documents = text.split(/^(?=---\s)/m);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { tempDirectory } from "@bulrush/testkit";
-import { acquireLock, LOCK_NAME, removeLeftovers } from "./file-lock.ts";
+import { acquireLock, LOCK_NAME, removeTemporaryFiles } from "./file-lock.ts";
 import { type LockOwner, currentOwner } from "./lock-owner.ts";
 
 const root = tempDirectory();
@@ -131,8 +131,8 @@ test("removeLeftovers() removes a killed writer's temporary files but keeps live
   for (const [name, owner] of Object.entries(candidates))
     writeFileSync(join(path, `.bulrush-lock-${name}.tmp`), JSON.stringify({ ...localOwner, ...owner }));
   const waiting = [".bulrush-lock-1.tmp", ".bulrush-lock-alive.tmp", ".bulrush-lock-remote.tmp"];
-  await removeLeftovers(path, Date.now());
+  await removeTemporaryFiles(path, Date.now());
   assert.deepEqual(readdirSync(path).sort(), [...waiting, ".other.tmp", "a.yaml"]);
-  await removeLeftovers(path, Date.now() + 120_000);
+  await removeTemporaryFiles(path, Date.now() + 120_000);
   assert.deepEqual(readdirSync(path).sort(), [".bulrush-lock-alive.tmp", ".other.tmp", "a.yaml"]);
 });

@@ -65,7 +65,7 @@ export async function acquireLock(directory: string, { clock, timeoutMs }: LockO
 }
 
 /** Removes the temporary files left by a killed writer. The caller must hold the directory lock. */
-export async function removeLeftovers(directory: string, nowMs: number): Promise<void> {
+export async function removeTemporaryFiles(directory: string, nowMs: number): Promise<void> {
   for (const entry of await fs.readdir(directory, { recursive: true, withFileTypes: true })) {
     if (!entry.isFile() || !isTemporary(entry.name)) continue;
     const path = join(entry.parentPath, entry.name);

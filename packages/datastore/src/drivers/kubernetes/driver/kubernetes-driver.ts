@@ -9,7 +9,7 @@ import { datastoreCodeOf } from "../../../api/errors.ts";
 import type { DatastoreContext } from "../../../api/context.ts";
 import { GroupFollower } from "../api-group/group-follower.ts";
 import { unusedGroup } from "../api-group/unused-group.ts";
-import { Discovery } from "../discovery.ts";
+import { ApiDiscovery } from "../discovery.ts";
 import { throwAsDatastoreError, toDatastoreError } from "../errors.ts";
 import type { CalicoGroupVersion, KubernetesDatastoreConfig } from "../kubernetes-config.ts";
 import { ALLOW_PROFILE } from "../../common/allow-profile.ts";
@@ -21,7 +21,14 @@ import { PodDigests } from "./pod-digests.ts";
 import { listedObjectReader } from "./read-object.ts";
 import { SkippedObjects } from "../../common/skipped-objects.ts";
 import { Semaphore } from "../../common/semaphore.ts";
-import { collectionOf, isCalicoKind, joinRevisions, type Selection, sourcesOf, splitRevisions } from "./source.ts";
+import {
+  collectionOf,
+  isStoredInCalicoCrd,
+  joinRevisions,
+  type Selection,
+  sourcesOf,
+  splitRevisions,
+} from "./source.ts";
 
 const DEFAULT_WATCH_IDLE_MS = 90_000;
 
@@ -43,7 +50,7 @@ export class KubernetesDriver implements DatastoreDriver {
   readonly #random: () => number;
   readonly #conversion: ConversionOptions;
   readonly #watchIdleMs: number;
-  readonly #discovery: Discovery;
+  readonly #discovery: ApiDiscovery;
   readonly #groups: GroupFollower;
   readonly #reader: ListReader;
   readonly #listSemaphore = new Semaphore(1);
@@ -63,7 +70,7 @@ export class KubernetesDriver implements DatastoreDriver {
     this.#random = context.random ?? Math.random;
     this.#conversion = config;
     this.#watchIdleMs = config.watchIdleTimeoutMs ?? DEFAULT_WATCH_IDLE_MS;
-    this.#discovery = new Discovery(new KubeClient(transport), context.clock);
+    this.#discovery = new ApiDiscovery(new KubeClient(transport), context.clock);
     this.#onProblems = () => context.onProblems?.(this.problems());
     this.#groups = new GroupFollower({
       ...context,
@@ -98,7 +105,7 @@ export class KubernetesDriver implements DatastoreDriver {
       pacer.failed(error);
       // A missing Calico CRD is reported as an empty list so that it is polled, because it may be installed at any
       // time.
-      if (datastoreCodeOf(error) !== "DATASTORE_NOT_FOUND" || !isCalicoKind(kind)) throw error;
+      if (datastoreCodeOf(error) !== "DATASTORE_NOT_FOUND" || !isStoredInCalicoCrd(kind)) throw error;
       yield { items: [], revision: "", missing: messageOf(error) };
     }
     if (group !== undefined) this.#groups.onListed(request, group);
@@ -194,7 +201,7 @@ export class KubernetesDriver implements DatastoreDriver {
 
   /** Returns undefined for a kind that is not stored in a Calico CRD. */
   async #groupOf(kind: DatastoreKind, signal: AbortSignal): Promise<CalicoGroupVersion | undefined> {
-    return isCalicoKind(kind) ? this.#groups.groupOf(kind, signal) : undefined;
+    return isStoredInCalicoCrd(kind) ? this.#groups.groupOf(kind, signal) : undefined;
   }
 
   #selectionsOf({ kind, name, signal }: ListRequest, group: CalicoGroupVersion = CALICO_CRD_V1): Promise<Selection[]> {

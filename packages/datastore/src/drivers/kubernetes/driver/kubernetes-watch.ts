@@ -6,7 +6,7 @@ import { DatastoreError } from "../../../api/errors.ts";
 import type { SkippedObjects } from "../../common/skipped-objects.ts";
 import { toDatastoreError } from "../errors.ts";
 import type { PodDigests } from "./pod-digests.ts";
-import { peekObject, readObject, type ReadResult } from "./read-object.ts";
+import { peekObject, readObject, type ObjectResult } from "./read-object.ts";
 import { joinRevisions, type Selection, type SourceType } from "./source.ts";
 
 /** A watch on one of the Kubernetes resource types that a kind derives from. */
@@ -143,7 +143,7 @@ function frameReader(decode: Frame["decode"], source: SourceType, conversion: Co
   return (bytes) => itemOf(readObject(decode(bytes), source, conversion));
 }
 
-function itemOf(result: ReadResult): Item {
+function itemOf(result: ObjectResult): Item {
   assert(result.type === "item", "An object that has a key converts to an item");
   return result.item;
 }

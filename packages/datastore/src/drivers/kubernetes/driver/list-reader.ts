@@ -1,7 +1,7 @@
 import { hasCode } from "@bulrush/base";
 import { collectionPath, type KubeTransport, listPages, type ObjectPage, operationName } from "@bulrush/kube";
 import { DatastoreError } from "../../../api/errors.ts";
-import type { Discovery } from "../discovery.ts";
+import type { ApiDiscovery } from "../discovery.ts";
 import { notServed, toDatastoreError } from "../errors.ts";
 import { collectionOf, type Selection } from "./source.ts";
 
@@ -16,13 +16,13 @@ import { collectionOf, type Selection } from "./source.ts";
  */
 export class ListReader {
   readonly #transport: KubeTransport;
-  readonly #discovery: Discovery;
+  readonly #discovery: ApiDiscovery;
   /** The API paths whose last list found that the type is not served. Only discovery is polled for them. */
   readonly #notServed = new Set<string>();
   /** The API paths whose list has broken off, and not succeeded since. */
   readonly #interrupted = new Set<string>();
 
-  constructor(transport: KubeTransport, discovery: Discovery) {
+  constructor(transport: KubeTransport, discovery: ApiDiscovery) {
     this.#transport = transport;
     this.#discovery = discovery;
   }

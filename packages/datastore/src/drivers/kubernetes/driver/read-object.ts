@@ -16,7 +16,7 @@ import type { SourceType } from "./source.ts";
 import { withoutNulls } from "../../../api/without-nulls.ts";
 
 /** The result of converting an API server object. */
-export type ReadResult =
+export type ObjectResult =
   | { readonly type: "item"; readonly item: Item }
   /** The Kubernetes object has no Calico equivalent. Examples are unscheduled and hostNetwork pods. */
   | { readonly type: "hidden"; readonly revision: string }
@@ -46,7 +46,7 @@ export function peekObject(raw: unknown, source: SourceType): PeekResult | undef
  * Creates a function that returns what {@link readObject} returns, but converts a pod template only once. It remembers
  * only the last template, because a list is sorted by name.
  */
-export function listedObjectReader(source: SourceType, options: ConversionOptions): (raw: unknown) => ReadResult {
+export function listedObjectReader(source: SourceType, options: ConversionOptions): (raw: unknown) => ObjectResult {
   let last: { readonly template: string; readonly item: Item } | undefined;
   return (raw) => {
     if (!(raw instanceof EncodedPod) || raw.template === undefined || raw.own === undefined)
@@ -63,7 +63,7 @@ export function listedObjectReader(source: SourceType, options: ConversionOption
  * Converts an object from a list or watch to an item. Takes ownership of `object`, which it mutates and reuses. Throws
  * only DATASTORE_MALFORMED, for invalid protobuf.
  */
-export function readObject(object: unknown, source: SourceType, options: ConversionOptions): ReadResult {
+export function readObject(object: unknown, source: SourceType, options: ConversionOptions): ObjectResult {
   const raw = object instanceof EncodedPod ? decodePod(object) : object;
   const metadata = isObject(raw) ? raw["metadata"] : undefined;
   if (!isObject(raw) || !isObject(metadata))

@@ -17,7 +17,7 @@ export interface Selection {
 }
 
 /** Returns true if the kind is stored in a Calico CRD and therefore needs API group discovery. */
-export function isCalicoKind(kind: DatastoreKind): boolean {
+export function isStoredInCalicoCrd(kind: DatastoreKind): boolean {
   return sourcesOf(kind, CALICO_V3).some(({ isCalico }) => isCalico);
 }
 

@@ -21,20 +21,20 @@ import { withWriteDefaults } from "../../../api/write-defaults.ts";
 import { parseMetadataAnnotation } from "../../../manifest/crd-codec.ts";
 
 /** A set of fields in the FieldsV1 format: a tree such as `{ "f:spec": { "f:egress": {} } }` for `.spec.egress`. */
-export interface Fields {
-  readonly [name: string]: Fields | undefined;
+export interface ManagedFieldSet {
+  readonly [name: string]: ManagedFieldSet | undefined;
 }
 
 /** An entry of `metadata.managedFields`. */
-export interface Owner {
+export interface FieldOwner {
   readonly manager: string;
   readonly operation: "Apply" | "Update";
   readonly subresource?: string;
-  readonly fieldsV1?: Fields;
+  readonly fieldsV1?: ManagedFieldSet;
 }
 
 /** An object as the API server returns it. */
-export type Managed = Resource & { readonly metadata: { readonly managedFields?: readonly Owner[] } };
+export type Managed = Resource & { readonly metadata: { readonly managedFields?: readonly FieldOwner[] } };
 
 /** The names that lead to a field, such as `["metadata", "labels", "team"]`. */
 type Path = readonly string[];
@@ -55,17 +55,17 @@ export function pathOf(key: string): Path {
 }
 
 /** Returns the subtree at a path, or undefined if the set does not contain the path. */
-export function fieldsAt(fields: Fields | undefined, path: Path): Fields | undefined {
+export function fieldsAt(fields: ManagedFieldSet | undefined, path: Path): ManagedFieldSet | undefined {
   let subtree = fields;
   for (const name of path) subtree = subtree?.[`f:${name}`];
   return subtree;
 }
 
-export function owns(owner: Owner, path: Path): boolean {
+export function owns(owner: FieldOwner, path: Path): boolean {
   return fieldsAt(owner.fieldsV1, path) !== undefined;
 }
 
-function ownersOf({ metadata }: Managed, path: Path): Owner[] {
+function ownersOf({ metadata }: Managed, path: Path): FieldOwner[] {
   return metadata.managedFields?.filter((owner) => owns(owner, path)) ?? [];
 }
 
@@ -123,11 +123,11 @@ export function findConflicts(object: Managed, paths: readonly Path[]): string[]
  * Returns managed fields in which `paths` are Bulrush's alone, or undefined if they already are. Server-side apply
  * removes only such fields, so a rule that the manifest omits would otherwise still be enforced.
  */
-export function takeOver(object: Managed, paths: readonly Path[]): Owner[] | undefined {
+export function takeOver(object: Managed, paths: readonly Path[]): FieldOwner[] | undefined {
   const { apiVersion, metadata } = object;
   const entries = metadata.managedFields ?? [];
   const newEntry = { manager: FIELD_MANAGER, operation: "Apply", apiVersion, fieldsType: "FieldsV1" } as const;
-  const own: Owner = entries.find(isBulrushApply) ?? newEntry;
+  const own: FieldOwner = entries.find(isBulrushApply) ?? newEntry;
   let ownFields = own.fieldsV1 ?? {};
   let others = entries.filter((entry) => !isBulrushApply(entry));
   let hasChanged = false;
@@ -150,7 +150,7 @@ export function takeOver(object: Managed, paths: readonly Path[]): Owner[] | und
  * Returns managed fields in which the tools that wrote `nets` while it was an atomic list own its entries, or undefined
  * if there is nothing to change. Now that it is a set, an entry without an owner would outlive its removal from a manifest.
  */
-export function adoptNets(object: Managed): Owner[] | undefined {
+export function adoptNets(object: Managed): FieldOwner[] | undefined {
   const orphans = unownedNets(object);
   const owners = object.metadata.managedFields ?? [];
   if (orphans === undefined || !owners.some(ownsAtomicNets)) return undefined;
@@ -160,12 +160,12 @@ export function adoptNets(object: Managed): Owner[] | undefined {
 }
 
 /** The owner of an atomic list has no fields below it. */
-export function ownsAtomicNets({ fieldsV1 }: Owner): boolean {
+export function ownsAtomicNets({ fieldsV1 }: FieldOwner): boolean {
   return sameValue(fieldsAt(fieldsV1, NETS), {});
 }
 
 /** Returns the entries of a v3 network set's `nets` that no tool owns, or undefined if there is none. */
-function unownedNets(object: Managed): Fields | undefined {
+function unownedNets(object: Managed): ManagedFieldSet | undefined {
   const { nets } = fieldsOf(object.spec);
   if (object.apiVersion !== CALICO_V3 || !Array.isArray(nets)) return undefined;
   const owned = ownersOf(object, NETS).map(({ fieldsV1 }) => fieldsAt(fieldsV1, NETS));
@@ -174,19 +174,19 @@ function unownedNets(object: Managed): Fields | undefined {
   return unowned.length === 0 ? undefined : Object.fromEntries(unowned.map((key) => [key, {}]));
 }
 
-function isBulrushApply({ manager, operation }: Owner): boolean {
+function isBulrushApply({ manager, operation }: FieldOwner): boolean {
   return manager === FIELD_MANAGER && operation === "Apply";
 }
 
 /** Returns the set of all fields of a JSON value. A list counts as one field. */
-function toFieldSet(value: unknown): Fields {
+function toFieldSet(value: unknown): ManagedFieldSet {
   const object: JsonObject = isObject(value) ? value : {};
   const children = Object.entries(object).map(([name, child]) => [`f:${name}`, toFieldSet(child)] as const);
   return Object.fromEntries(children);
 }
 
 /** Returns the entry without the field at `path` and the fields below it. */
-export function withoutOwnership(owner: Owner, path: Path): Owner {
+export function withoutOwnership(owner: FieldOwner, path: Path): FieldOwner {
   if (!owns(owner, path)) return owner;
   return { ...owner, fieldsV1: withSubtree(owner.fieldsV1, path, undefined) };
 }
@@ -195,7 +195,11 @@ export function withoutOwnership(owner: Owner, path: Path): Owner {
  * Returns a copy of `fields` with `subtree` at `path`, and creates any missing parents. An undefined subtree removes
  * the path, because JSON omits undefined values.
  */
-export function withSubtree(fields: Fields | undefined, path: Path, subtree: Fields | undefined): Fields {
+export function withSubtree(
+  fields: ManagedFieldSet | undefined,
+  path: Path,
+  subtree: ManagedFieldSet | undefined,
+): ManagedFieldSet {
   const [name, ...remainingPath] = path;
   const key = `f:${name}`;
   if (remainingPath.length === 0) return { ...fields, [key]: subtree };
@@ -204,7 +208,7 @@ export function withSubtree(fields: Fields | undefined, path: Path, subtree: Fie
 }
 
 /** Returns the fields that are in either set. */
-export function union(a: Fields = {}, b: Fields = {}): Fields {
+export function union(a: ManagedFieldSet = {}, b: ManagedFieldSet = {}): ManagedFieldSet {
   const names = Object.keys({ ...a, ...b });
   return Object.fromEntries(names.map((name) => [name, union(a[name], b[name])]));
 }

@@ -9,12 +9,12 @@ import { fieldsOf, type Resource, sameValue } from "@bulrush/model";
 import { flatten, patchMetadata } from "../../../api/merge-metadata.ts";
 import {
   FIELD_MANAGER,
-  type Fields,
+  type ManagedFieldSet,
   fieldsAt,
   LAST_APPLIED_KEY,
   lastAppliedMetadata,
   type Managed,
-  type Owner,
+  type FieldOwner,
   owns,
   pathOf,
   union,
@@ -50,22 +50,22 @@ export function asRestored(object: Managed, reverted: Resource): Managed {
   return transferOwnership(restored, primaryOwner, "reverted");
 }
 
-function isBulrush({ manager }: Owner): boolean {
+function isBulrush({ manager }: FieldOwner): boolean {
   return manager === RESTORER || manager === FIELD_MANAGER;
 }
 
 /** Returns whether a tool wrote the unconfirmed change. It then owns one of the change's rollback annotations. */
-function wroteUnconfirmedChange({ fieldsV1 }: Owner): boolean {
+function wroteUnconfirmedChange({ fieldsV1 }: FieldOwner): boolean {
   return ROLLBACK_ANNOTATION_FIELD.test(JSON.stringify(fieldsV1 ?? {}));
 }
 
-function bulrushFields({ metadata }: Managed): Fields {
+function bulrushFields({ metadata }: Managed): ManagedFieldSet {
   const entries = metadata.managedFields?.filter(isBulrush) ?? [];
   return entries.reduce((all, entry) => union(all, entry.fieldsV1), {});
 }
 
 /** Returns what a client-side apply would have recorded. Its next run removes only the fields of that record. */
-function manifestOf(object: Managed, ownFields: Fields): Resource {
+function manifestOf(object: Managed, ownFields: ManagedFieldSet): Resource {
   const { apiVersion, kind, metadata, spec } = object;
   const { [LAST_APPLIED_KEY]: _, ...stored } = flatten(metadata);
   const earlier = lastAppliedMetadata(object);
@@ -82,7 +82,7 @@ function manifestOf(object: Managed, ownFields: Fields): Resource {
  *
  * @param unconfirmed The version of the policy that has the rollback annotations.
  */
-function findPrimaryOwner(object: Managed, unconfirmed: Resource): Owner | undefined {
+function findPrimaryOwner(object: Managed, unconfirmed: Resource): FieldOwner | undefined {
   const candidates = object.metadata.managedFields?.filter(isDeploymentTool) ?? [];
   const [candidate] = candidates;
   if (candidate === undefined || candidates.length > 1) return undefined;
@@ -91,7 +91,7 @@ function findPrimaryOwner(object: Managed, unconfirmed: Resource): Owner | undef
 }
 
 /** Returns whether an entry belongs to another tool that can be expected to write the spec again. */
-function isDeploymentTool(entry: Owner): boolean {
+function isDeploymentTool(entry: FieldOwner): boolean {
   if (entry.subresource || isBulrush(entry) || AD_HOC_EDITORS.has(entry.manager)) return false;
   // The writer of the unconfirmed change counts only if it used server-side apply.
   if (wroteUnconfirmedChange(entry)) return entry.operation === "Apply";
@@ -102,7 +102,7 @@ function isDeploymentTool(entry: Owner): boolean {
  * Returns whether a tool's server-side apply omits the policy's selector, which a whole manifest would have. A selector
  * that the unconfirmed change modified proves nothing, because that change took it from its owner.
  */
-function appliesOnlyPart(tool: Owner, unconfirmed: Resource): boolean {
+function appliesOnlyPart(tool: FieldOwner, unconfirmed: Resource): boolean {
   if (tool.operation !== "Apply") return false;
   const spec = fieldsOf(unconfirmed.spec);
   const previous = readRollbackAnnotations(unconfirmed)?.previous ?? spec;
@@ -116,10 +116,10 @@ function appliesOnlyPart(tool: Owner, unconfirmed: Resource): boolean {
  */
 function transferOwnership(
   object: Managed,
-  primaryOwner: Owner | undefined,
+  primaryOwner: FieldOwner | undefined,
   outcome: "confirmed" | "reverted",
 ): Managed {
-  const managedFields: Owner[] = [];
+  const managedFields: FieldOwner[] = [];
   for (const entry of object.metadata.managedFields ?? []) {
     if (entry === primaryOwner) {
       managedFields.push({ ...entry, fieldsV1: union(entry.fieldsV1, bulrushFields(object)) });
@@ -136,9 +136,9 @@ function transferOwnership(
 }
 
 /** Returns Bulrush's entry without the fields of the spec, and without the metadata that kubectl has recorded. */
-function releaseFields(entry: Owner, object: Managed): Owner {
+function releaseFields(entry: FieldOwner, object: Managed): FieldOwner {
   // The empty spec keeps the entry. An object without entries gets the owner "before-first-apply" for all fields.
-  let released: Owner = { ...entry, fieldsV1: withSubtree(entry.fieldsV1, ["spec"], {}) };
+  let released: FieldOwner = { ...entry, fieldsV1: withSubtree(entry.fieldsV1, ["spec"], {}) };
   // Other labels stay Bulrush's, because `bulrushctl apply` could not tell otherwise that they came from a manifest.
   const recordedKeys = Object.keys(lastAppliedMetadata(object));
   for (const key of recordedKeys) released = withoutOwnership(released, pathOf(key));

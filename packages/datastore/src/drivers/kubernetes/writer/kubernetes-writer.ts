@@ -29,7 +29,7 @@ import { withWriteDefaults } from "../../../api/write-defaults.ts";
 import type { DatastoreWriter, StoredListRequest, StoredResource } from "../../../api/writer.ts";
 import { datastoreCodeOf, DatastoreError, type DatastoreErrorCode } from "../../../api/errors.ts";
 import { detectApiGroup, recordApiGroup } from "../api-group/detect-group.ts";
-import { Discovery } from "../discovery.ts";
+import { ApiDiscovery } from "../discovery.ts";
 import { notServed, throwAsDatastoreError, toDatastoreError } from "../errors.ts";
 import { readCrd, writeCrd } from "../../../manifest/crd-codec.ts";
 import type { CalicoGroupVersion, KubernetesDatastoreConfig } from "../kubernetes-config.ts";
@@ -59,7 +59,7 @@ const API_GROUP_TTL_MS = 5000;
 export class KubernetesWriter implements DatastoreWriter {
   readonly type = "kubernetes";
   readonly #client: KubeClient;
-  readonly #discovery: Discovery;
+  readonly #discovery: ApiDiscovery;
   readonly #usePodCIDR: boolean;
   readonly #clock: Clock;
   readonly #configuredGroup: CalicoGroupVersion | undefined;
@@ -67,7 +67,7 @@ export class KubernetesWriter implements DatastoreWriter {
 
   private constructor(client: KubeClient, config: KubernetesDatastoreConfig, clock: Clock) {
     this.#client = client;
-    this.#discovery = new Discovery(client, clock);
+    this.#discovery = new ApiDiscovery(client, clock);
     this.#clock = clock;
     this.#configuredGroup = config.apiGroup;
     this.#usePodCIDR = config.usePodCIDR ?? false;

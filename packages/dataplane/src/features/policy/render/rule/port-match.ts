@@ -83,6 +83,6 @@ export function matchNoPorts(
 }
 
 /** Matches TCP, UDP and SCTP, whose headers start with the source and destination ports. */
-export function hasPorts(): Statement {
+export function matchPortProtocols(): Statement {
   return match(meta("l4proto"), "==", constantSet("cali-protocols", "inet_proto", false, ["tcp", "udp", "sctp"]));
 }

@@ -8,13 +8,13 @@ import { ruleKey } from "@bulrush/nftables";
 import type { DataplaneRule } from "@bulrush/proto";
 import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
 import { rule } from "../../../../testing/messages.ts";
-import { renderRules, type RuleContext } from "./render-rule.ts";
+import { renderRules, type RuleRenderContext } from "./render-rule.ts";
 import { ruleMatch } from "./rule-match.ts";
 import { testConfig } from "../../../../testing/config.ts";
 
 const config = testConfig({ LogActionRateLimit: "5/minute" });
 
-function context(family: Family): RuleContext {
+function context(family: Family): RuleRenderContext {
   const owner = { kind: "profile", name: "p" } as const;
   // IP set IDs that start with "two" resolve to a hash set and an interval set, and other IDs to a single set.
   const sets = (id: string): { names: string[] } => ({ names: id.startsWith("two") ? [id, `${id}-net`] : [id] });

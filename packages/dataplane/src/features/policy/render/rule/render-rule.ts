@@ -18,7 +18,7 @@ import { matchBlocks } from "./match-blocks.ts";
 import { ruleMatch } from "./rule-match.ts";
 
 /** The chain, IP family and configuration for which a policy rule is rendered. */
-export interface RuleContext {
+export interface RuleRenderContext {
   readonly layer: Layer;
   readonly direction: Direction;
   readonly family: Family;
@@ -31,7 +31,7 @@ export interface RuleContext {
  * Appends the nftables rules for one policy or profile rule to `out`. Allow and Pass set a mark for the endpoint chain,
  * Deny drops or rejects, and Log continues. Appends nothing if the rule cannot match in this IP family.
  */
-function renderRule(rule: DataplaneRule, index: number, context: RuleContext, out: RuleState[]): void {
+function renderRule(rule: DataplaneRule, index: number, context: RuleRenderContext, out: RuleState[]): void {
   const matched = ruleMatch(rule, context.family, context.sets);
   if (matched === undefined) return;
   const { before, condition } = matchBlocks(matched.groups, context.config.marks);
@@ -53,7 +53,7 @@ function renderFlowLog(
   action: "deny" | "log",
   index: number,
   matches: readonly Statement[],
-  { config, direction, owner }: RuleContext,
+  { config, direction, owner }: RuleRenderContext,
 ): RuleState[] {
   const source = {
     verdict: action,
@@ -66,7 +66,7 @@ function renderFlowLog(
 }
 
 /** Renders the ingress or egress rules of a policy or profile, in order. */
-export function renderRules(rules: readonly DataplaneRule[], context: RuleContext): RuleState[] {
+export function renderRules(rules: readonly DataplaneRule[], context: RuleRenderContext): RuleState[] {
   const out: RuleState[] = [];
   for (let index = 0; index < rules.length; index++) {
     const rule = rules[index];
@@ -77,7 +77,7 @@ export function renderRules(rules: readonly DataplaneRule[], context: RuleContex
   return out;
 }
 
-function actionStatements(rule: DataplaneRule, { config, layer, owner }: RuleContext): Statement[] {
+function actionStatements(rule: DataplaneRule, { config, layer, owner }: RuleRenderContext): Statement[] {
   switch (rule.action) {
     case "allow":
       return [COUNTER, decide(layer, "accepted")];

@@ -7,7 +7,7 @@ import { address, addressAndPort, isProtocol, match, meta, type Side } from "../
 import { matchDomainNames, matchOwnPort, withOriginalPort } from "./domain-match.ts";
 import { matchIcmpFields } from "./icmp-match.ts";
 import { type FieldMatch, matchNets, matchNoNets } from "./net-match.ts";
-import { hasPorts, matchNoPorts, matchPorts } from "./port-match.ts";
+import { matchPortProtocols, matchNoPorts, matchPorts } from "./port-match.ts";
 import { protocolLiteral } from "./protocol.ts";
 import { matchNoSets, matchSet } from "./set-match.ts";
 
@@ -125,7 +125,7 @@ function addProtocol(rule: DataplaneRule, family: Family, statements: Statement[
     isNonEmpty(rule.not_src_ports) ||
     isNonEmpty(rule.not_dst_ports)
   )
-    statements.push(hasPorts());
+    statements.push(matchPortProtocols());
   if (rule.not_protocol !== undefined)
     statements.push(match(meta("l4proto"), "!=", { kind: "value", value: protocolLiteral(rule.not_protocol) }));
 }

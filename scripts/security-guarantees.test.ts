@@ -18,19 +18,19 @@ function titlesOf(source: string): string[] {
 const ROWS = (read("SECURITY.md").match(/^\| *Cannot *\|.*\n(?:\|.*\n)+/gm) ?? [])
   .flatMap((table) => table.trim().split("\n").slice(2))
   .map((row) => {
-    const [, claim = "", tests = ""] = row.split("|");
+    const [, guarantee = "", tests = ""] = row.split("|");
     const links = Array.from(tests.matchAll(/\[([^\]]+)\]\(([^)]+)\)/g), ([, title = "", file = ""]) => ({
       title,
       file,
     }));
-    return { claim: claim.trim(), links };
+    return { guarantee: guarantee.trim(), links };
   });
 
-test("each claim of the threat model links to a test that runs in npm test", () => {
+test("each guarantee of the threat model links to a test that runs in npm test", () => {
   assert.ok(ROWS.length > 30, "Cannot find the tables of SECURITY.md");
   const untested = ROWS.filter(({ links }) => !links.some(({ file }) => runsInNpmTest(file)));
   assert.deepEqual(
-    untested.map(({ claim }) => claim),
+    untested.map(({ guarantee }) => guarantee),
     [],
   );
 });
