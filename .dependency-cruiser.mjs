@@ -11,7 +11,7 @@ const LAYERS = [
   ["control-plane"],
   // Typha only fans out, so neither it nor anything that it imports may evaluate or analyze policy.
   ["typha", "verdict"],
-  ["analysis", "dataplane", "ipam"],
+  ["analysis", "dataplane"],
   ["agent", "bgp", "console", "ctl", "manager"],
 ];
 

@@ -110,9 +110,6 @@ importers:
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../packages/ip
-      '@bulrush/ipam':
-        specifier: workspace:*
-        version: link:../packages/ipam
       '@bulrush/kube':
         specifier: workspace:*
         version: link:../packages/kube
@@ -204,9 +201,6 @@ importers:
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../ip
-      '@bulrush/ipam':
-        specifier: workspace:*
-        version: link:../ipam
       '@bulrush/model':
         specifier: workspace:*
         version: link:../model
@@ -222,12 +216,18 @@ importers:
       '@bulrush/runtime':
         specifier: workspace:*
         version: link:../runtime
+      '@bulrush/selector':
+        specifier: workspace:*
+        version: link:../selector
       '@bulrush/sync-client':
         specifier: workspace:*
         version: link:../sync-client
       '@bulrush/verdict':
         specifier: workspace:*
         version: link:../verdict
+      '@scure/base':
+        specifier: 2.4.0
+        version: 2.4.0
       valibot:
         specifier: 1.6.0
         version: 1.6.0(typescript@7.0.2)
@@ -681,34 +681,6 @@ importers:
         version: link:../../proto
 
   packages/ip: {}
-
-  packages/ipam:
-    dependencies:
-      '@bulrush/base':
-        specifier: workspace:*
-        version: link:../base
-      '@bulrush/convert':
-        specifier: workspace:*
-        version: link:../convert
-      '@bulrush/datastore':
-        specifier: workspace:*
-        version: link:../datastore
-      '@bulrush/ip':
-        specifier: workspace:*
-        version: link:../ip
-      '@bulrush/model':
-        specifier: workspace:*
-        version: link:../model
-      '@bulrush/selector':
-        specifier: workspace:*
-        version: link:../selector
-      '@scure/base':
-        specifier: 2.4.0
-        version: 2.4.0
-    devDependencies:
-      '@bulrush/testkit':
-        specifier: workspace:*
-        version: link:../testkit
 
   packages/kube:
     dependencies:

@@ -1,6 +1,7 @@
 import type { FelixConfig } from "@bulrush/config";
 import { type DatastoreWriter, openStatusStore, withDatastoreWriter } from "@bulrush/datastore";
-import { publishWireguardKey, reconcileTunnelAddresses } from "@bulrush/ipam";
+import { reconcileTunnelAddresses } from "./ipam/reconcile-node.ts";
+import { publishWireguardKey } from "./ipam/wireguard-key.ts";
 import type { NodeProblem } from "@bulrush/proto";
 import type { AgentListener } from "./agent.ts";
 import type { ModeContext } from "./mode/mode.ts";

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { type DatastoreWriter, openDatastoreWriter, publishNodeNetwork, withdrawNodeNetwork } from "@bulrush/datastore";
-import { publishWireguardKey, reconcileTunnelAddresses } from "@bulrush/ipam";
+import { publishWireguardKey, reconcileTunnelAddresses } from "@bulrush/agent/testing";
 import { type Block, CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
 import { execa } from "execa";

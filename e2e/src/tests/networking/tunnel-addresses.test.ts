@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { describe, test } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { type DatastoreConfig, type DatastoreWriter, openDatastoreWriter } from "@bulrush/datastore";
-import { reconcileTunnelAddresses, type TunnelAddressResult } from "@bulrush/ipam";
+import { reconcileTunnelAddresses, type TunnelAddressResult } from "@bulrush/agent/testing";
 import { CALICO_V3, type Resource, validateResource } from "@bulrush/model";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";

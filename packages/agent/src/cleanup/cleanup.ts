@@ -21,7 +21,8 @@ import {
   withdrawNodeNetwork,
   withDatastoreWriter,
 } from "@bulrush/datastore";
-import { publishWireguardKey, reconcileTunnelAddresses } from "@bulrush/ipam";
+import { reconcileTunnelAddresses } from "../ipam/reconcile-node.ts";
+import { publishWireguardKey } from "../ipam/wireguard-key.ts";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import { openNftConnection } from "@bulrush/nftables";
 import {

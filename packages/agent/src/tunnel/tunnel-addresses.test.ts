@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "@bulrush/base";
-import type { TunnelAddressResult } from "@bulrush/ipam";
+import type { TunnelAddressResult } from "../ipam/reconcile-node.ts";
 import { formatKey, type Update } from "@bulrush/model";
 import { createMetrics } from "@bulrush/runtime";
 import { ManualClock, recordingLogger, type RecordingLogger } from "@bulrush/testkit";

@@ -1,5 +1,5 @@
 import { Backoff, type CancelTimer, setOrDelete } from "@bulrush/base";
-import type { TunnelAddressResult } from "@bulrush/ipam";
+import type { TunnelAddressResult } from "../ipam/reconcile-node.ts";
 import type { Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import type { Metrics, Runtime } from "@bulrush/runtime";

@@ -16,7 +16,7 @@ interface TestCase {
   readonly want: TunnelPlan;
 }
 
-const PATH = join(import.meta.dirname, "../testdata/tunnel-addresses.json");
+const PATH = join(import.meta.dirname, "../../testdata/tunnel-addresses.json");
 const CASES = JSON.parse(readFileSync(PATH, "utf8")) as readonly TestCase[];
 
 describe("planTunnelAddress()", () => {

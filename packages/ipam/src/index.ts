@@ -1,2 +1,0 @@
-export { reconcileTunnelAddresses, type TunnelAddressResult } from "./reconcile-node.ts";
-export { publishWireguardKey } from "./wireguard-key.ts";
