@@ -8,7 +8,7 @@ const LAYERS = [
   ["model", "nftables", "runtime"],
   ["convert", "kube", "proto"],
   ["calc", "datastore", "fleet", "sync-client"],
-  ["control-plane"],
+  ["server-runtime"],
   // Typha only fans out, so neither it nor anything that it imports may evaluate or analyze policy.
   ["typha", "verdict"],
   ["analysis", "dataplane"],
@@ -53,10 +53,10 @@ const PURE = JSON.parse(readFileSync(new URL(".oxlintrc.json", import.meta.url),
   .overrides.find(({ rules }) => Array.isArray(rules["no-restricted-globals"]))
   .files.map((glob) => `^${glob.replace("**", "")}`);
 
-const TEST_CODE = ["\\.test\\.tsx?$", "/testing/", "/bench/", "^packages/testkit/", "^e2e/", "^scripts/"];
-const WORKSPACE = "^(packages/[^/]+|proto|e2e)/";
+const TEST_CODE = ["\\.test\\.tsx?$", "/testing/", "/bench/", "^packages/lib/testkit/", "^e2e/", "^scripts/"];
+const WORKSPACE = "^(packages/(?:lib/|addons/)?[^/]+|proto|e2e)/";
 
-const packagePath = (name) => (name === "proto" ? "^proto/" : `^packages/${name}/`);
+const packagePath = (name) => (name === "proto" ? "^proto/" : `^packages/(lib/|addons/)?${name}/`);
 
 /** Returns one rule per member of `layers`, which forbids imports from its own layer and from higher ones. */
 function layerRules(name, layers, pathOf) {
@@ -92,8 +92,8 @@ const rules = [
   },
   {
     name: "client-node-on-every-node",
-    from: { pathNot: [...["kube", "control-plane", "typha", "manager", "ctl"].map(packagePath), ...TEST_CODE] },
-    to: { path: "^packages/kube/src/(client-node|typed-client)\\.ts$" },
+    from: { pathNot: [...["kube", "server-runtime", "typha", "manager", "ctl"].map(packagePath), ...TEST_CODE] },
+    to: { path: "^packages/lib/kube/src/(client-node|typed-client)\\.ts$" },
   },
   { name: "file-cycle", from: {}, to: { circular: true } },
   // pnpm links only declared dependencies, so an undeclared dependency also shows up as an unresolved import.
@@ -107,7 +107,7 @@ export default {
     tsPreCompilationDeps: true,
     skipAnalysisNotInRules: true,
     doNotFollow: { path: "node_modules" },
-    exclude: { path: "^(packages/[^/]+|proto|e2e)/(dist|testdata)/" },
+    exclude: { path: "^(packages/(?:lib/|addons/)?[^/]+|proto|e2e)/(dist|testdata)/" },
     enhancedResolveOptions: {
       exportsFields: ["exports"],
       conditionNames: ["bulrush-source", "import", "node", "default"],

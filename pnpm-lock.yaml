@@ -18,16 +18,16 @@ importers:
         version: link:packages/agent
       '@bulrush/ctl':
         specifier: workspace:*
-        version: link:packages/ctl
+        version: link:packages/addons/ctl
       '@bulrush/e2e':
         specifier: workspace:*
         version: link:e2e
       '@bulrush/manager':
         specifier: workspace:*
-        version: link:packages/manager
+        version: link:packages/addons/manager
       '@bulrush/testkit':
         specifier: workspace:*
-        version: link:packages/testkit
+        version: link:packages/lib/testkit
       '@bulrush/typha':
         specifier: workspace:*
         version: link:packages/typha
@@ -79,55 +79,55 @@ importers:
         version: link:../packages/agent
       '@bulrush/analysis':
         specifier: workspace:*
-        version: link:../packages/analysis
+        version: link:../packages/addons/analysis
       '@bulrush/base':
         specifier: workspace:*
-        version: link:../packages/base
+        version: link:../packages/lib/base
       '@bulrush/calc':
         specifier: workspace:*
         version: link:../packages/calc
       '@bulrush/config':
         specifier: workspace:*
-        version: link:../packages/config
+        version: link:../packages/lib/config
       '@bulrush/console':
         specifier: workspace:*
-        version: link:../packages/console
-      '@bulrush/control-plane':
-        specifier: workspace:*
-        version: link:../packages/control-plane
+        version: link:../packages/addons/console
       '@bulrush/convert':
         specifier: workspace:*
-        version: link:../packages/convert
+        version: link:../packages/lib/convert
       '@bulrush/ctl':
         specifier: workspace:*
-        version: link:../packages/ctl
+        version: link:../packages/addons/ctl
       '@bulrush/datastore':
         specifier: workspace:*
         version: link:../packages/datastore
       '@bulrush/fleet':
         specifier: workspace:*
-        version: link:../packages/fleet
+        version: link:../packages/lib/fleet
       '@bulrush/ip':
         specifier: workspace:*
-        version: link:../packages/ip
+        version: link:../packages/lib/ip
       '@bulrush/kube':
         specifier: workspace:*
-        version: link:../packages/kube
+        version: link:../packages/lib/kube
       '@bulrush/manager':
         specifier: workspace:*
-        version: link:../packages/manager
+        version: link:../packages/addons/manager
       '@bulrush/model':
         specifier: workspace:*
-        version: link:../packages/model
+        version: link:../packages/lib/model
       '@bulrush/netlink':
         specifier: workspace:*
         version: link:../packages/netlink
       '@bulrush/nftables':
         specifier: workspace:*
-        version: link:../packages/nftables
+        version: link:../packages/lib/nftables
       '@bulrush/proto':
         specifier: workspace:*
         version: link:../proto
+      '@bulrush/server-runtime':
+        specifier: workspace:*
+        version: link:../packages/lib/server-runtime
       '@bulrush/sync-client':
         specifier: workspace:*
         version: link:../packages/sync-client
@@ -136,7 +136,7 @@ importers:
         version: link:../packages/typha
       '@bulrush/verdict':
         specifier: workspace:*
-        version: link:../packages/verdict
+        version: link:../packages/lib/verdict
       '@kubernetes/client-node':
         specifier: 2.0.1
         version: 2.0.1(bare-buffer@3.7.3)(supports-color@7.2.0)
@@ -167,7 +167,7 @@ importers:
         version: link:../packages/dataplane
       '@bulrush/testkit':
         specifier: workspace:*
-        version: link:../packages/testkit
+        version: link:../packages/lib/testkit
       '@types/dns-packet':
         specifier: 5.6.5
         version: 5.6.5
@@ -178,99 +178,41 @@ importers:
         specifier: 6.5.0
         version: 6.5.0(vega@6.4.0)
 
-  packages/agent:
+  packages/addons/analysis:
     dependencies:
       '@bulrush/base':
         specifier: workspace:*
-        version: link:../base
+        version: link:../../lib/base
       '@bulrush/calc':
         specifier: workspace:*
-        version: link:../calc
+        version: link:../../calc
       '@bulrush/config':
         specifier: workspace:*
-        version: link:../config
+        version: link:../../lib/config
       '@bulrush/convert':
         specifier: workspace:*
-        version: link:../convert
-      '@bulrush/dataplane':
-        specifier: workspace:*
-        version: link:../dataplane
+        version: link:../../lib/convert
       '@bulrush/datastore':
         specifier: workspace:*
-        version: link:../datastore
+        version: link:../../datastore
       '@bulrush/ip':
         specifier: workspace:*
-        version: link:../ip
-      '@bulrush/model':
-        specifier: workspace:*
-        version: link:../model
-      '@bulrush/netlink':
-        specifier: workspace:*
-        version: link:../netlink
-      '@bulrush/nftables':
-        specifier: workspace:*
-        version: link:../nftables
-      '@bulrush/proto':
-        specifier: workspace:*
-        version: link:../../proto
-      '@bulrush/runtime':
-        specifier: workspace:*
-        version: link:../runtime
-      '@bulrush/selector':
-        specifier: workspace:*
-        version: link:../selector
-      '@bulrush/sync-client':
-        specifier: workspace:*
-        version: link:../sync-client
-      '@bulrush/verdict':
-        specifier: workspace:*
-        version: link:../verdict
-      '@scure/base':
-        specifier: 2.4.0
-        version: 2.4.0
-      valibot:
-        specifier: 1.6.0
-        version: 1.6.0(typescript@7.0.2)
-    devDependencies:
-      '@bulrush/testkit':
-        specifier: workspace:*
-        version: link:../testkit
-
-  packages/analysis:
-    dependencies:
-      '@bulrush/base':
-        specifier: workspace:*
-        version: link:../base
-      '@bulrush/calc':
-        specifier: workspace:*
-        version: link:../calc
-      '@bulrush/config':
-        specifier: workspace:*
-        version: link:../config
-      '@bulrush/convert':
-        specifier: workspace:*
-        version: link:../convert
-      '@bulrush/datastore':
-        specifier: workspace:*
-        version: link:../datastore
-      '@bulrush/ip':
-        specifier: workspace:*
-        version: link:../ip
+        version: link:../../lib/ip
       '@bulrush/kube':
         specifier: workspace:*
-        version: link:../kube
+        version: link:../../lib/kube
       '@bulrush/model':
         specifier: workspace:*
-        version: link:../model
+        version: link:../../lib/model
       '@bulrush/proto':
         specifier: workspace:*
-        version: link:../../proto
+        version: link:../../../proto
       '@bulrush/selector':
         specifier: workspace:*
-        version: link:../selector
+        version: link:../../lib/selector
       '@bulrush/verdict':
         specifier: workspace:*
-        version: link:../verdict
+        version: link:../../lib/verdict
       ignore:
         specifier: 7.0.17
         version: 7.0.17
@@ -280,123 +222,74 @@ importers:
     devDependencies:
       '@bulrush/testkit':
         specifier: workspace:*
-        version: link:../testkit
+        version: link:../../lib/testkit
 
-  packages/base:
-    dependencies:
-      '@noble/hashes':
-        specifier: 2.4.0
-        version: 2.4.0
-      '@scure/base':
-        specifier: 2.4.0
-        version: 2.4.0
-      leven:
-        specifier: 4.1.0
-        version: 4.1.0
-
-  packages/bgp:
+  packages/addons/bgp:
     dependencies:
       '@bulrush/base':
         specifier: workspace:*
-        version: link:../base
+        version: link:../../lib/base
       '@bulrush/config':
         specifier: workspace:*
-        version: link:../config
+        version: link:../../lib/config
       '@bulrush/datastore':
         specifier: workspace:*
-        version: link:../datastore
+        version: link:../../datastore
       '@bulrush/ip':
         specifier: workspace:*
-        version: link:../ip
+        version: link:../../lib/ip
       '@bulrush/kube':
         specifier: workspace:*
-        version: link:../kube
+        version: link:../../lib/kube
       '@bulrush/model':
         specifier: workspace:*
-        version: link:../model
+        version: link:../../lib/model
       '@bulrush/netlink':
         specifier: workspace:*
-        version: link:../netlink
+        version: link:../../netlink
       '@bulrush/proto':
         specifier: workspace:*
-        version: link:../../proto
+        version: link:../../../proto
       '@bulrush/runtime':
         specifier: workspace:*
-        version: link:../runtime
+        version: link:../../lib/runtime
       '@bulrush/selector':
         specifier: workspace:*
-        version: link:../selector
+        version: link:../../lib/selector
       '@bulrush/sync-client':
         specifier: workspace:*
-        version: link:../sync-client
+        version: link:../../sync-client
     devDependencies:
       '@bulrush/testkit':
         specifier: workspace:*
-        version: link:../testkit
+        version: link:../../lib/testkit
 
-  packages/calc:
-    dependencies:
-      '@bulrush/base':
-        specifier: workspace:*
-        version: link:../base
-      '@bulrush/config':
-        specifier: workspace:*
-        version: link:../config
-      '@bulrush/ip':
-        specifier: workspace:*
-        version: link:../ip
-      '@bulrush/model':
-        specifier: workspace:*
-        version: link:../model
-      '@bulrush/proto':
-        specifier: workspace:*
-        version: link:../../proto
-      '@bulrush/selector':
-        specifier: workspace:*
-        version: link:../selector
-      protobufjs:
-        specifier: 8.8.1
-        version: 8.8.1
-    devDependencies:
-      '@bulrush/testkit':
-        specifier: workspace:*
-        version: link:../testkit
-
-  packages/config:
-    dependencies:
-      '@bulrush/base':
-        specifier: workspace:*
-        version: link:../base
-      '@bulrush/ip':
-        specifier: workspace:*
-        version: link:../ip
-
-  packages/console:
+  packages/addons/console:
     dependencies:
       '@bulrush/analysis':
         specifier: workspace:*
         version: link:../analysis
       '@bulrush/base':
         specifier: workspace:*
-        version: link:../base
+        version: link:../../lib/base
       '@bulrush/calc':
         specifier: workspace:*
-        version: link:../calc
+        version: link:../../calc
       '@bulrush/fleet':
         specifier: workspace:*
-        version: link:../fleet
+        version: link:../../lib/fleet
       '@bulrush/ip':
         specifier: workspace:*
-        version: link:../ip
+        version: link:../../lib/ip
       '@bulrush/model':
         specifier: workspace:*
-        version: link:../model
+        version: link:../../lib/model
       '@bulrush/proto':
         specifier: workspace:*
-        version: link:../../proto
+        version: link:../../../proto
       '@bulrush/verdict':
         specifier: workspace:*
-        version: link:../verdict
+        version: link:../../lib/verdict
       chart.js:
         specifier: 4.6.4
         version: 4.6.4
@@ -421,7 +314,7 @@ importers:
     devDependencies:
       '@bulrush/testkit':
         specifier: workspace:*
-        version: link:../testkit
+        version: link:../../lib/testkit
       '@types/d3-selection':
         specifier: 3.0.14
         version: 3.0.14
@@ -429,75 +322,7 @@ importers:
         specifier: 3.0.9
         version: 3.0.9
 
-  packages/control-plane:
-    dependencies:
-      '@bulrush/base':
-        specifier: workspace:*
-        version: link:../base
-      '@bulrush/config':
-        specifier: workspace:*
-        version: link:../config
-      '@bulrush/convert':
-        specifier: workspace:*
-        version: link:../convert
-      '@bulrush/datastore':
-        specifier: workspace:*
-        version: link:../datastore
-      '@bulrush/kube':
-        specifier: workspace:*
-        version: link:../kube
-      '@bulrush/model':
-        specifier: workspace:*
-        version: link:../model
-      '@bulrush/proto':
-        specifier: workspace:*
-        version: link:../../proto
-      '@bulrush/runtime':
-        specifier: workspace:*
-        version: link:../runtime
-      '@kubernetes/client-node':
-        specifier: 2.0.1
-        version: 2.0.1(bare-buffer@3.7.3)(supports-color@7.2.0)
-      fastify:
-        specifier: 5.12.8
-        version: 5.12.8
-      jose:
-        specifier: 6.3.1
-        version: 6.3.1
-      valibot:
-        specifier: 1.6.0
-        version: 1.6.0(typescript@7.0.2)
-      workerpool:
-        specifier: 10.0.3
-        version: 10.0.3
-    devDependencies:
-      '@bulrush/testkit':
-        specifier: workspace:*
-        version: link:../testkit
-
-  packages/convert:
-    dependencies:
-      '@bulrush/base':
-        specifier: workspace:*
-        version: link:../base
-      '@bulrush/config':
-        specifier: workspace:*
-        version: link:../config
-      '@bulrush/ip':
-        specifier: workspace:*
-        version: link:../ip
-      '@bulrush/model':
-        specifier: workspace:*
-        version: link:../model
-      '@bulrush/selector':
-        specifier: workspace:*
-        version: link:../selector
-    devDependencies:
-      '@bulrush/testkit':
-        specifier: workspace:*
-        version: link:../testkit
-
-  packages/ctl:
+  packages/addons/ctl:
     dependencies:
       '@bomb.sh/tab':
         specifier: 0.0.23
@@ -507,49 +332,49 @@ importers:
         version: link:../analysis
       '@bulrush/base':
         specifier: workspace:*
-        version: link:../base
+        version: link:../../lib/base
       '@bulrush/calc':
         specifier: workspace:*
-        version: link:../calc
+        version: link:../../calc
       '@bulrush/config':
         specifier: workspace:*
-        version: link:../config
+        version: link:../../lib/config
       '@bulrush/convert':
         specifier: workspace:*
-        version: link:../convert
+        version: link:../../lib/convert
       '@bulrush/dataplane':
         specifier: workspace:*
-        version: link:../dataplane
+        version: link:../../dataplane
       '@bulrush/datastore':
         specifier: workspace:*
-        version: link:../datastore
+        version: link:../../datastore
       '@bulrush/fleet':
         specifier: workspace:*
-        version: link:../fleet
+        version: link:../../lib/fleet
       '@bulrush/ip':
         specifier: workspace:*
-        version: link:../ip
+        version: link:../../lib/ip
       '@bulrush/kube':
         specifier: workspace:*
-        version: link:../kube
+        version: link:../../lib/kube
       '@bulrush/model':
         specifier: workspace:*
-        version: link:../model
+        version: link:../../lib/model
       '@bulrush/nftables':
         specifier: workspace:*
-        version: link:../nftables
+        version: link:../../lib/nftables
       '@bulrush/proto':
         specifier: workspace:*
-        version: link:../../proto
+        version: link:../../../proto
       '@bulrush/selector':
         specifier: workspace:*
-        version: link:../selector
+        version: link:../../lib/selector
       '@bulrush/sync-client':
         specifier: workspace:*
-        version: link:../sync-client
+        version: link:../../sync-client
       '@bulrush/verdict':
         specifier: workspace:*
-        version: link:../verdict
+        version: link:../../lib/verdict
       '@kubernetes/client-node':
         specifier: 2.0.1
         version: 2.0.1(bare-buffer@3.7.3)(supports-color@7.2.0)
@@ -580,192 +405,64 @@ importers:
         version: link:../manager
       '@bulrush/testkit':
         specifier: workspace:*
-        version: link:../testkit
+        version: link:../../lib/testkit
       '@bulrush/typha':
         specifier: workspace:*
-        version: link:../typha
+        version: link:../../typha
       execa:
         specifier: 10.2.1
         version: 10.2.1
 
-  packages/dataplane:
-    dependencies:
-      '@bulrush/base':
-        specifier: workspace:*
-        version: link:../base
-      '@bulrush/calc':
-        specifier: workspace:*
-        version: link:../calc
-      '@bulrush/config':
-        specifier: workspace:*
-        version: link:../config
-      '@bulrush/ip':
-        specifier: workspace:*
-        version: link:../ip
-      '@bulrush/model':
-        specifier: workspace:*
-        version: link:../model
-      '@bulrush/netlink':
-        specifier: workspace:*
-        version: link:../netlink
-      '@bulrush/nftables':
-        specifier: workspace:*
-        version: link:../nftables
-      '@bulrush/proto':
-        specifier: workspace:*
-        version: link:../../proto
-      '@bulrush/verdict':
-        specifier: workspace:*
-        version: link:../verdict
-      dns-packet:
-        specifier: 5.6.1
-        version: 5.6.1
-    devDependencies:
-      '@bulrush/testkit':
-        specifier: workspace:*
-        version: link:../testkit
-      '@types/dns-packet':
-        specifier: 5.6.5
-        version: 5.6.5
-
-  packages/datastore:
-    dependencies:
-      '@bulrush/base':
-        specifier: workspace:*
-        version: link:../base
-      '@bulrush/config':
-        specifier: workspace:*
-        version: link:../config
-      '@bulrush/convert':
-        specifier: workspace:*
-        version: link:../convert
-      '@bulrush/ip':
-        specifier: workspace:*
-        version: link:../ip
-      '@bulrush/kube':
-        specifier: workspace:*
-        version: link:../kube
-      '@bulrush/model':
-        specifier: workspace:*
-        version: link:../model
-      '@bulrush/proto':
-        specifier: workspace:*
-        version: link:../../proto
-      '@bulrush/runtime':
-        specifier: workspace:*
-        version: link:../runtime
-      '@grpc/grpc-js':
-        specifier: 1.14.7
-        version: 1.14.7
-      p-map:
-        specifier: 7.1.2
-        version: 7.1.2
-      protobufjs:
-        specifier: 8.8.1
-        version: 8.8.1
-    devDependencies:
-      '@bulrush/testkit':
-        specifier: workspace:*
-        version: link:../testkit
-
-  packages/fleet:
-    dependencies:
-      '@bulrush/base':
-        specifier: workspace:*
-        version: link:../base
-      '@bulrush/model':
-        specifier: workspace:*
-        version: link:../model
-      '@bulrush/proto':
-        specifier: workspace:*
-        version: link:../../proto
-
-  packages/ip: {}
-
-  packages/kube:
-    dependencies:
-      '@bulrush/base':
-        specifier: workspace:*
-        version: link:../base
-      '@bulrush/model':
-        specifier: workspace:*
-        version: link:../model
-      '@kubernetes/client-node':
-        specifier: 2.0.1
-        version: 2.0.1(bare-buffer@3.7.3)(supports-color@7.2.0)
-      js-yaml:
-        specifier: 5.5.0
-        version: 5.5.0
-      protobufjs:
-        specifier: 8.8.1
-        version: 8.8.1
-      valibot:
-        specifier: 1.6.0
-        version: 1.6.0(typescript@7.0.2)
-      ws:
-        specifier: 8.23.0
-        version: 8.23.0
-      yaml:
-        specifier: 2.9.1
-        version: 2.9.1
-    devDependencies:
-      '@bulrush/testkit':
-        specifier: workspace:*
-        version: link:../testkit
-      '@types/ws':
-        specifier: 8.18.2
-        version: 8.18.2
-
-  packages/manager:
+  packages/addons/manager:
     dependencies:
       '@bulrush/analysis':
         specifier: workspace:*
         version: link:../analysis
       '@bulrush/base':
         specifier: workspace:*
-        version: link:../base
+        version: link:../../lib/base
       '@bulrush/calc':
         specifier: workspace:*
-        version: link:../calc
+        version: link:../../calc
       '@bulrush/config':
         specifier: workspace:*
-        version: link:../config
-      '@bulrush/control-plane':
-        specifier: workspace:*
-        version: link:../control-plane
+        version: link:../../lib/config
       '@bulrush/convert':
         specifier: workspace:*
-        version: link:../convert
+        version: link:../../lib/convert
       '@bulrush/datastore':
         specifier: workspace:*
-        version: link:../datastore
+        version: link:../../datastore
       '@bulrush/fleet':
         specifier: workspace:*
-        version: link:../fleet
+        version: link:../../lib/fleet
       '@bulrush/ip':
         specifier: workspace:*
-        version: link:../ip
+        version: link:../../lib/ip
       '@bulrush/kube':
         specifier: workspace:*
-        version: link:../kube
+        version: link:../../lib/kube
       '@bulrush/model':
         specifier: workspace:*
-        version: link:../model
+        version: link:../../lib/model
       '@bulrush/proto':
         specifier: workspace:*
-        version: link:../../proto
+        version: link:../../../proto
       '@bulrush/runtime':
         specifier: workspace:*
-        version: link:../runtime
+        version: link:../../lib/runtime
       '@bulrush/selector':
         specifier: workspace:*
-        version: link:../selector
+        version: link:../../lib/selector
+      '@bulrush/server-runtime':
+        specifier: workspace:*
+        version: link:../../lib/server-runtime
       '@bulrush/sync-client':
         specifier: workspace:*
-        version: link:../sync-client
+        version: link:../../sync-client
       '@bulrush/verdict':
         specifier: workspace:*
-        version: link:../verdict
+        version: link:../../lib/verdict
       '@fastify/static':
         specifier: 11.0.0
         version: 11.0.0
@@ -805,15 +502,272 @@ importers:
     devDependencies:
       '@bulrush/testkit':
         specifier: workspace:*
-        version: link:../testkit
+        version: link:../../lib/testkit
       '@bulrush/typha':
         specifier: workspace:*
-        version: link:../typha
+        version: link:../../typha
       '@types/pg':
         specifier: 8.23.1
         version: 8.23.1
 
-  packages/model:
+  packages/agent:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../lib/base
+      '@bulrush/calc':
+        specifier: workspace:*
+        version: link:../calc
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../lib/config
+      '@bulrush/convert':
+        specifier: workspace:*
+        version: link:../lib/convert
+      '@bulrush/dataplane':
+        specifier: workspace:*
+        version: link:../dataplane
+      '@bulrush/datastore':
+        specifier: workspace:*
+        version: link:../datastore
+      '@bulrush/ip':
+        specifier: workspace:*
+        version: link:../lib/ip
+      '@bulrush/model':
+        specifier: workspace:*
+        version: link:../lib/model
+      '@bulrush/netlink':
+        specifier: workspace:*
+        version: link:../netlink
+      '@bulrush/nftables':
+        specifier: workspace:*
+        version: link:../lib/nftables
+      '@bulrush/proto':
+        specifier: workspace:*
+        version: link:../../proto
+      '@bulrush/runtime':
+        specifier: workspace:*
+        version: link:../lib/runtime
+      '@bulrush/selector':
+        specifier: workspace:*
+        version: link:../lib/selector
+      '@bulrush/sync-client':
+        specifier: workspace:*
+        version: link:../sync-client
+      '@bulrush/verdict':
+        specifier: workspace:*
+        version: link:../lib/verdict
+      '@scure/base':
+        specifier: 2.4.0
+        version: 2.4.0
+      valibot:
+        specifier: 1.6.0
+        version: 1.6.0(typescript@7.0.2)
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../lib/testkit
+
+  packages/calc:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../lib/base
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../lib/config
+      '@bulrush/ip':
+        specifier: workspace:*
+        version: link:../lib/ip
+      '@bulrush/model':
+        specifier: workspace:*
+        version: link:../lib/model
+      '@bulrush/proto':
+        specifier: workspace:*
+        version: link:../../proto
+      '@bulrush/selector':
+        specifier: workspace:*
+        version: link:../lib/selector
+      protobufjs:
+        specifier: 8.8.1
+        version: 8.8.1
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../lib/testkit
+
+  packages/dataplane:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../lib/base
+      '@bulrush/calc':
+        specifier: workspace:*
+        version: link:../calc
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../lib/config
+      '@bulrush/ip':
+        specifier: workspace:*
+        version: link:../lib/ip
+      '@bulrush/model':
+        specifier: workspace:*
+        version: link:../lib/model
+      '@bulrush/netlink':
+        specifier: workspace:*
+        version: link:../netlink
+      '@bulrush/nftables':
+        specifier: workspace:*
+        version: link:../lib/nftables
+      '@bulrush/proto':
+        specifier: workspace:*
+        version: link:../../proto
+      '@bulrush/verdict':
+        specifier: workspace:*
+        version: link:../lib/verdict
+      dns-packet:
+        specifier: 5.6.1
+        version: 5.6.1
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../lib/testkit
+      '@types/dns-packet':
+        specifier: 5.6.5
+        version: 5.6.5
+
+  packages/datastore:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../lib/base
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../lib/config
+      '@bulrush/convert':
+        specifier: workspace:*
+        version: link:../lib/convert
+      '@bulrush/ip':
+        specifier: workspace:*
+        version: link:../lib/ip
+      '@bulrush/kube':
+        specifier: workspace:*
+        version: link:../lib/kube
+      '@bulrush/model':
+        specifier: workspace:*
+        version: link:../lib/model
+      '@bulrush/proto':
+        specifier: workspace:*
+        version: link:../../proto
+      '@bulrush/runtime':
+        specifier: workspace:*
+        version: link:../lib/runtime
+      '@grpc/grpc-js':
+        specifier: 1.14.7
+        version: 1.14.7
+      p-map:
+        specifier: 7.1.2
+        version: 7.1.2
+      protobufjs:
+        specifier: 8.8.1
+        version: 8.8.1
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../lib/testkit
+
+  packages/lib/base:
+    dependencies:
+      '@noble/hashes':
+        specifier: 2.4.0
+        version: 2.4.0
+      '@scure/base':
+        specifier: 2.4.0
+        version: 2.4.0
+      leven:
+        specifier: 4.1.0
+        version: 4.1.0
+
+  packages/lib/config:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../base
+      '@bulrush/ip':
+        specifier: workspace:*
+        version: link:../ip
+
+  packages/lib/convert:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../base
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../config
+      '@bulrush/ip':
+        specifier: workspace:*
+        version: link:../ip
+      '@bulrush/model':
+        specifier: workspace:*
+        version: link:../model
+      '@bulrush/selector':
+        specifier: workspace:*
+        version: link:../selector
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
+
+  packages/lib/fleet:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../base
+      '@bulrush/model':
+        specifier: workspace:*
+        version: link:../model
+      '@bulrush/proto':
+        specifier: workspace:*
+        version: link:../../../proto
+
+  packages/lib/ip: {}
+
+  packages/lib/kube:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../base
+      '@bulrush/model':
+        specifier: workspace:*
+        version: link:../model
+      '@kubernetes/client-node':
+        specifier: 2.0.1
+        version: 2.0.1(bare-buffer@3.7.3)(supports-color@7.2.0)
+      js-yaml:
+        specifier: 5.5.0
+        version: 5.5.0
+      protobufjs:
+        specifier: 8.8.1
+        version: 8.8.1
+      valibot:
+        specifier: 1.6.0
+        version: 1.6.0(typescript@7.0.2)
+      ws:
+        specifier: 8.23.0
+        version: 8.23.0
+      yaml:
+        specifier: 2.9.1
+        version: 2.9.1
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
+      '@types/ws':
+        specifier: 8.18.2
+        version: 8.18.2
+
+  packages/lib/model:
     dependencies:
       '@bulrush/base':
         specifier: workspace:*
@@ -838,23 +792,7 @@ importers:
         specifier: workspace:*
         version: link:../testkit
 
-  packages/netlink:
-    dependencies:
-      '@bulrush/base':
-        specifier: workspace:*
-        version: link:../base
-      '@bulrush/ip':
-        specifier: workspace:*
-        version: link:../ip
-      koffi:
-        specifier: 3.3.4
-        version: 3.3.4
-    devDependencies:
-      '@bulrush/testkit':
-        specifier: workspace:*
-        version: link:../testkit
-
-  packages/nftables:
+  packages/lib/nftables:
     dependencies:
       '@bulrush/base':
         specifier: workspace:*
@@ -864,13 +802,13 @@ importers:
         version: link:../ip
       '@bulrush/netlink':
         specifier: workspace:*
-        version: link:../netlink
+        version: link:../../netlink
     devDependencies:
       '@bulrush/testkit':
         specifier: workspace:*
         version: link:../testkit
 
-  packages/runtime:
+  packages/lib/runtime:
     dependencies:
       '@bulrush/base':
         specifier: workspace:*
@@ -895,7 +833,7 @@ importers:
         specifier: workspace:*
         version: link:../testkit
 
-  packages/selector:
+  packages/lib/selector:
     dependencies:
       '@bulrush/base':
         specifier: workspace:*
@@ -904,11 +842,20 @@ importers:
         specifier: 8.0.0
         version: 8.0.0
 
-  packages/sync-client:
+  packages/lib/server-runtime:
     dependencies:
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../config
+      '@bulrush/convert':
+        specifier: workspace:*
+        version: link:../convert
+      '@bulrush/datastore':
+        specifier: workspace:*
+        version: link:../../datastore
       '@bulrush/kube':
         specifier: workspace:*
         version: link:../kube
@@ -917,68 +864,149 @@ importers:
         version: link:../model
       '@bulrush/proto':
         specifier: workspace:*
-        version: link:../../proto
+        version: link:../../../proto
       '@bulrush/runtime':
         specifier: workspace:*
         version: link:../runtime
-      ws:
-        specifier: 8.23.0
-        version: 8.23.0
+      '@kubernetes/client-node':
+        specifier: 2.0.1
+        version: 2.0.1(bare-buffer@3.7.3)(supports-color@7.2.0)
+      fastify:
+        specifier: 5.12.8
+        version: 5.12.8
+      jose:
+        specifier: 6.3.1
+        version: 6.3.1
+      valibot:
+        specifier: 1.6.0
+        version: 1.6.0(typescript@7.0.2)
+      workerpool:
+        specifier: 10.0.3
+        version: 10.0.3
     devDependencies:
       '@bulrush/testkit':
         specifier: workspace:*
         version: link:../testkit
-      '@types/ws':
-        specifier: 8.18.2
-        version: 8.18.2
 
-  packages/testkit:
+  packages/lib/testkit:
     dependencies:
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base
 
-  packages/typha:
+  packages/lib/verdict:
     dependencies:
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base
       '@bulrush/calc':
         specifier: workspace:*
-        version: link:../calc
+        version: link:../../calc
       '@bulrush/config':
         specifier: workspace:*
         version: link:../config
-      '@bulrush/control-plane':
-        specifier: workspace:*
-        version: link:../control-plane
-      '@bulrush/convert':
-        specifier: workspace:*
-        version: link:../convert
-      '@bulrush/datastore':
-        specifier: workspace:*
-        version: link:../datastore
-      '@bulrush/fleet':
-        specifier: workspace:*
-        version: link:../fleet
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../ip
-      '@bulrush/kube':
-        specifier: workspace:*
-        version: link:../kube
       '@bulrush/model':
         specifier: workspace:*
         version: link:../model
       '@bulrush/proto':
         specifier: workspace:*
-        version: link:../../proto
-      '@bulrush/runtime':
-        specifier: workspace:*
-        version: link:../runtime
+        version: link:../../../proto
       '@bulrush/selector':
         specifier: workspace:*
         version: link:../selector
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
+
+  packages/netlink:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../lib/base
+      '@bulrush/ip':
+        specifier: workspace:*
+        version: link:../lib/ip
+      koffi:
+        specifier: 3.3.4
+        version: 3.3.4
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../lib/testkit
+
+  packages/sync-client:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../lib/base
+      '@bulrush/kube':
+        specifier: workspace:*
+        version: link:../lib/kube
+      '@bulrush/model':
+        specifier: workspace:*
+        version: link:../lib/model
+      '@bulrush/proto':
+        specifier: workspace:*
+        version: link:../../proto
+      '@bulrush/runtime':
+        specifier: workspace:*
+        version: link:../lib/runtime
+      ws:
+        specifier: 8.23.0
+        version: 8.23.0
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../lib/testkit
+      '@types/ws':
+        specifier: 8.18.2
+        version: 8.18.2
+
+  packages/typha:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../lib/base
+      '@bulrush/calc':
+        specifier: workspace:*
+        version: link:../calc
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../lib/config
+      '@bulrush/convert':
+        specifier: workspace:*
+        version: link:../lib/convert
+      '@bulrush/datastore':
+        specifier: workspace:*
+        version: link:../datastore
+      '@bulrush/fleet':
+        specifier: workspace:*
+        version: link:../lib/fleet
+      '@bulrush/ip':
+        specifier: workspace:*
+        version: link:../lib/ip
+      '@bulrush/kube':
+        specifier: workspace:*
+        version: link:../lib/kube
+      '@bulrush/model':
+        specifier: workspace:*
+        version: link:../lib/model
+      '@bulrush/proto':
+        specifier: workspace:*
+        version: link:../../proto
+      '@bulrush/runtime':
+        specifier: workspace:*
+        version: link:../lib/runtime
+      '@bulrush/selector':
+        specifier: workspace:*
+        version: link:../lib/selector
+      '@bulrush/server-runtime':
+        specifier: workspace:*
+        version: link:../lib/server-runtime
       '@fastify/swagger':
         specifier: 9.9.5
         version: 9.9.5(supports-color@7.2.0)
@@ -1003,7 +1031,7 @@ importers:
         version: link:../sync-client
       '@bulrush/testkit':
         specifier: workspace:*
-        version: link:../testkit
+        version: link:../lib/testkit
       '@kubernetes/client-node':
         specifier: 2.0.1
         version: 2.0.1(bare-buffer@3.7.3)(supports-color@7.2.0)
@@ -1011,42 +1039,14 @@ importers:
         specifier: 8.18.2
         version: 8.18.2
 
-  packages/verdict:
-    dependencies:
-      '@bulrush/base':
-        specifier: workspace:*
-        version: link:../base
-      '@bulrush/calc':
-        specifier: workspace:*
-        version: link:../calc
-      '@bulrush/config':
-        specifier: workspace:*
-        version: link:../config
-      '@bulrush/ip':
-        specifier: workspace:*
-        version: link:../ip
-      '@bulrush/model':
-        specifier: workspace:*
-        version: link:../model
-      '@bulrush/proto':
-        specifier: workspace:*
-        version: link:../../proto
-      '@bulrush/selector':
-        specifier: workspace:*
-        version: link:../selector
-    devDependencies:
-      '@bulrush/testkit':
-        specifier: workspace:*
-        version: link:../testkit
-
   proto:
     dependencies:
       '@bulrush/base':
         specifier: workspace:*
-        version: link:../packages/base
+        version: link:../packages/lib/base
       '@bulrush/model':
         specifier: workspace:*
-        version: link:../packages/model
+        version: link:../packages/lib/model
       msgpackr:
         specifier: 2.1.4
         version: 2.1.4
@@ -1056,7 +1056,7 @@ importers:
     devDependencies:
       '@bulrush/testkit':
         specifier: workspace:*
-        version: link:../packages/testkit
+        version: link:../packages/lib/testkit
 
 packages:
 

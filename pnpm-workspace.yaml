@@ -1,5 +1,7 @@
 packages:
   - packages/*
+  - packages/lib/*
+  - packages/addons/*
   - proto
   - e2e
 # No dependency needs its install script, so every install script is explicitly disabled.

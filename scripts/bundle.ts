@@ -14,7 +14,7 @@ import { findPackageJSON } from "node:module";
 import { basename, dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { build, type BuildOptions, type Plugin } from "esbuild";
-import { buildConsole } from "../packages/console/build/build-console.ts";
+import { buildConsole } from "../packages/addons/console/build/build-console.ts";
 import { downloadPackage, npmPlatform, readManifest } from "./npm-package.ts";
 
 const ROOT = join(import.meta.dirname, "..");
@@ -22,11 +22,11 @@ const ROOT = join(import.meta.dirname, "..");
 const NODE_MAJOR = 24;
 
 const CTL_BUILD = {
-  bulrushctl: "packages/ctl/bin/bulrushctl.ts",
+  bulrushctl: "packages/addons/ctl/bin/bulrushctl.ts",
   "manifest-worker": "packages/datastore/src/manifest/manifest-worker.ts",
 };
 const MANAGER_BUILD = Object.fromEntries(
-  globSync("packages/manager/{bin/*,src/**/*-worker}.ts", { cwd: ROOT })
+  globSync("packages/addons/manager/{bin/*,src/**/*-worker}.ts", { cwd: ROOT })
     .filter((path) => !path.includes("/testing/"))
     .map((path) => [basename(path, ".ts"), path]),
 );
@@ -36,12 +36,12 @@ const MANAGER_BUILD = Object.fromEntries(
  */
 const BUILDS: readonly Record<string, string>[] = [
   // Built separately, these two would duplicate their libraries.
-  { "bulrush-agent": "packages/agent/bin/bulrush-agent.ts", "bulrush-bgp": "packages/bgp/bin/bulrush-bgp.ts" },
+  { "bulrush-agent": "packages/agent/bin/bulrush-agent.ts", "bulrush-bgp": "packages/addons/bgp/bin/bulrush-bgp.ts" },
   { "dataplane-worker": "packages/dataplane/src/worker/dataplane-worker.ts" },
   { "dns-worker": "packages/dataplane/src/features/domain-names/dns-worker.ts" },
   { "review-worker": "packages/typha/src/webhook/review-worker.ts" },
   { "bulrush-typha": "packages/typha/bin/bulrush-typha.ts" },
-  { "kubeconfig-library": "packages/kube/node_modules/@kubernetes/client-node/dist/config.js" },
+  { "kubeconfig-library": "packages/lib/kube/node_modules/@kubernetes/client-node/dist/config.js" },
   { ...MANAGER_BUILD, ...CTL_BUILD },
 ];
 const PROGRAMS = ["bulrush-agent", "bulrush-bgp", "bulrush-manager", "bulrush-typha", "bulrushctl"];
@@ -53,8 +53,8 @@ const NODE_OPTIONS: Readonly<Record<string, readonly string[]>> = {
 };
 /** Modules that the programs load synchronously on demand, which esbuild cannot see. Each is bundled on its own. */
 const ON_DEMAND = {
-  "@bulrush/kube/yaml": "packages/kube/src/yaml.ts",
-  "pino-pretty": "packages/runtime/node_modules/pino-pretty/index.js",
+  "@bulrush/kube/yaml": "packages/lib/kube/src/yaml.ts",
+  "pino-pretty": "packages/lib/runtime/node_modules/pino-pretty/index.js",
 };
 /** Native addons, each with a package that depends on it. They are copied with their dependencies. */
 const ADDONS = {
@@ -204,7 +204,7 @@ async function bundle(builds: typeof BUILDS, target: string): Promise<string[]> 
   const contents = `export { ${names.join()} } from "@kubernetes/client-node";`;
   const library = await build({
     ...OPTIONS,
-    stdin: { contents, resolveDir: join(ROOT, "packages/kube") },
+    stdin: { contents, resolveDir: join(ROOT, "packages/lib/kube") },
     outfile: join(target, "lib", CLIENT_LIBRARY),
     format: "esm",
     banner: { js: REQUIRE },
@@ -245,6 +245,6 @@ for (const program of values["ctl-only"] ? ["bulrushctl"] : PROGRAMS)
   writeFileSync(join(target, "bin", program), launcherOf(program), { mode: 0o755 });
 if (!values["ctl-only"]) {
   // A build context may have lost the file's mode.
-  const script = readFileSync(join(ROOT, "packages/bgp/bin/bulrush-bird"));
+  const script = readFileSync(join(ROOT, "packages/addons/bgp/bin/bulrush-bird"));
   writeFileSync(join(target, "bin/bulrush-bird"), script, { mode: 0o755 });
 }

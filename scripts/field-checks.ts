@@ -5,8 +5,8 @@
  * per expression: `filter` costs less than half as much per element as `exists`, and type tests come last, where they
  * run only after a match or an error. In CEL, `error && false` is false, so a value of another type never fails.
  */
-import { admittedFields, customResourceDefinitions, type FieldTree } from "../packages/model/src/crd.ts";
-import { KINDS } from "../packages/model/src/v3/kind.ts";
+import { admittedFields, customResourceDefinitions, type FieldTree } from "../packages/lib/model/src/crd.ts";
+import { KINDS } from "../packages/lib/model/src/v3/kind.ts";
 
 /** The longest list of valid fields in a message. The API server discards a message of more than 5 KiB. */
 const MAX_HINT_LENGTH = 2000;

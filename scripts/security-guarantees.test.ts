@@ -7,7 +7,7 @@ import { test } from "node:test";
 const read = (file: string): string => readFileSync(join(import.meta.dirname, "..", file), "utf8");
 
 const runsInNpmTest = (file: string): boolean =>
-  /^(?:(?:packages\/[^/]+|proto)\/src|scripts)\/.*(?<!\.slow|\.vm|\.boot)\.test\.ts$/.test(file);
+  /^(?:(?:packages\/(?:lib\/|addons\/)?[^/]+|proto)\/src|scripts)\/.*(?<!\.slow|\.vm|\.boot)\.test\.ts$/.test(file);
 
 /** Returns the literal starts of a file's test titles, and the name of the scenario that it defines. */
 function titlesOf(source: string): string[] {

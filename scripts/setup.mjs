@@ -65,7 +65,10 @@ function log(text) {
 }
 
 function manifests() {
-  const dirs = ["", "proto", "e2e", ...readdirSync(join(ROOT, "packages")).map((name) => join("packages", name))];
+  const packages = ["packages", "packages/lib", "packages/addons"].flatMap((parent) =>
+    readdirSync(join(ROOT, parent)).map((name) => join(parent, name)),
+  );
+  const dirs = ["", "proto", "e2e", ...packages];
   return dirs.map((dir) => join(ROOT, dir, "package.json")).filter((file) => existsSync(file));
 }
 

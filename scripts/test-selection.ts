@@ -12,7 +12,7 @@ const AFFECTS_ALL = /^(?:package\.json|pnpm-[^/]*|scripts\/(?:test(?:-\w+)?\.ts|
 
 /** Returns the folder of the workspace package that contains `file`, or else the file's first path segment. */
 export function packageOf(file: string): string {
-  return /^(?:packages\/)?[^/]+/.exec(file)?.[0] ?? file;
+  return /^(?:packages\/(?:lib\/|addons\/)?)?[^/]+/.exec(file)?.[0] ?? file;
 }
 
 /** Returns the default branch of `origin`, or HEAD in a repository without one. */

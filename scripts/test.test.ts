@@ -9,7 +9,7 @@ import { affectedTests, changedFiles, defaultBase } from "./test-selection.ts";
 const IMPORTS = `
 import { spawn, spawnSync } from "node:child_process";
 import { beforeEach, describe, test } from "node:test";
-import { kernelTests } from "${import.meta.resolve("../packages/testkit/src/namespaces.ts")}";
+import { kernelTests } from "${import.meta.resolve("../packages/lib/testkit/src/namespaces.ts")}";
 `;
 
 interface Result {

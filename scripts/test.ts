@@ -66,7 +66,7 @@ const SUITES = new Map([
 ]);
 
 /** The number of processes for a package whose tests would otherwise run long after all others have ended. */
-const PROCESSES_PER_PACKAGE: Readonly<Record<string, number>> = { "packages/ctl": 2 };
+const PROCESSES_PER_PACKAGE: Readonly<Record<string, number>> = { "packages/addons/ctl": 2 };
 
 /** How many times longer a kernel test or a test in `e2e` takes than a pure test of the same size, roughly. */
 const SLOW_TEST_WEIGHT = 8;
@@ -100,7 +100,7 @@ if (values.base !== undefined && !values.changed) usageError("--base needs --cha
 const [shard = 0, shardCount = 0] = /^\d+\/\d+$/.test(values.shard) ? values.shard.split("/").map(Number) : [];
 if (shard < 1 || shard > shardCount) usageError("--shard must have the form INDEX/COUNT, such as 1/4");
 
-const matching = globSync(["{packages/*,proto,e2e}/src/**/*.test.ts", "scripts/**/*.test.ts"])
+const matching = globSync(["{packages/{,lib/,addons/}*,proto,e2e}/src/**/*.test.ts", "scripts/**/*.test.ts"])
   .filter((file) => patterns.length === 0 || patterns.some((part) => file.includes(part)))
   .sort();
 const selected = values.changed ? await selectChanged(matching) : matching;
@@ -151,7 +151,7 @@ function planProcesses(): Map<string, readonly string[]> {
   const runner = JSON.stringify(import.meta.resolve("./test-group.ts"));
   for (const [name, all] of Map.groupBy(files.filter(sharesProcess), packageOf))
     for (const [part, members] of Map.groupBy(all, (_, index) => index % (PROCESSES_PER_PACKAGE[name] ?? 1))) {
-      const script = join(scratch, `${name.replace("/", "-")}-${part}.mjs`);
+      const script = join(scratch, `${name.replaceAll("/", "-")}-${part}.mjs`);
       writeFileSync(
         script,
         `import { runTestFiles } from ${runner};\nawait runTestFiles(${JSON.stringify(members)});\n`,

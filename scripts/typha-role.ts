@@ -1,5 +1,5 @@
-import { CALICO_CRD_V1, CALICO_V3, SYNCER_TYPES } from "../packages/model/src/index.ts";
-import { formatYaml } from "../packages/kube/src/yaml.ts";
+import { CALICO_CRD_V1, CALICO_V3, SYNCER_TYPES } from "../packages/lib/model/src/index.ts";
+import { formatYaml } from "../packages/lib/kube/src/yaml.ts";
 import { sourcesOf } from "../packages/datastore/src/drivers/kubernetes/driver/source.ts";
 import { kindsOf } from "../packages/datastore/src/syncer/syncer-kinds.ts";
 

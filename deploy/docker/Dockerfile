@@ -35,7 +35,7 @@ RUN go build -C /src -trimpath -ldflags="-s -w" -o /out/cni/bulrush-gate . \
 # Extracts only the package manifests, so that a source change does not reinstall dependencies.
 FROM --platform=$BUILDPLATFORM ${NODE_IMAGE} AS manifests
 COPY . /src
-RUN mkdir /out && cd /src && cp --parents pnpm-*.yaml package.json */package.json packages/*/package.json /out
+RUN mkdir /out && cd /src && cp --parents pnpm-*.yaml package.json */package.json packages/*/package.json packages/*/*/package.json /out
 
 FROM --platform=$BUILDPLATFORM ${NODE_IMAGE} AS build
 WORKDIR /src

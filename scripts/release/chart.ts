@@ -5,7 +5,7 @@ import { progress } from "../../e2e/src/harness/real-cluster/cache.ts";
 import { helmBinary } from "../../e2e/src/harness/real-cluster/tools.ts";
 import { CHART, DEPLOY } from "../../e2e/src/tests/deploy/chart.ts";
 import { plainManifests } from "../../e2e/src/tests/deploy/plain-manifests.ts";
-import { formatYaml } from "../../packages/kube/src/yaml.ts";
+import { formatYaml } from "../../packages/lib/kube/src/yaml.ts";
 import { type Build, exec, writeArchive } from "./build.ts";
 
 /** The directories of `deploy` that the guides use besides the chart and the manifests. */

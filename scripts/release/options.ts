@@ -2,7 +2,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { programVersion } from "../../packages/base/src/version.ts";
+import { programVersion } from "../../packages/lib/base/src/version.ts";
 import { checkRegistry, PLATFORMS } from "./build-arguments.mjs";
 
 export const HELP = `Usage: npm run release -- [OPTIONS]

@@ -7,4 +7,4 @@ export const REPOSITORY: string = join(import.meta.dirname, "..", "..", "..");
 export const CRDS: string = join(REPOSITORY, "deploy/crds");
 
 /** Entry point of `bulrushctl`. */
-export const CTL: string = join(REPOSITORY, "packages/ctl/bin/bulrushctl.ts");
+export const CTL: string = join(REPOSITORY, "packages/addons/ctl/bin/bulrushctl.ts");

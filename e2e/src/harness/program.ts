@@ -26,11 +26,11 @@ const PROGRAMS = {
     defaults: { FELIX_LOGFILEPATH: "none", FELIX_LOGSEVERITYSYS: "none" },
   },
   "bulrush-manager": {
-    entry: "packages/manager/bin/bulrush-manager.ts",
+    entry: "packages/addons/manager/bin/bulrush-manager.ts",
     // Every caller sets MANAGER_STATEDIR or MANAGER_DATABASEURL.
     defaults: { MANAGER_ADMINAUTHENTICATION: "none", MANAGER_LOGFILEPATH: "none" },
   },
-  "bulrush-bgp": { entry: "packages/bgp/bin/bulrush-bgp.ts", defaults: {} },
+  "bulrush-bgp": { entry: "packages/addons/bgp/bin/bulrush-bgp.ts", defaults: {} },
 } as const;
 
 interface ProgramOptions {

@@ -69,7 +69,7 @@ function boundsIn(file: string): string[][] {
 }
 
 function packageOf(file: string): string {
-  const [name = ""] = file.replace("packages/", "").split("/");
+  const [name = ""] = file.replace(/^packages\/(?:lib\/|addons\/)?/, "").split("/");
   return name;
 }
 

@@ -38,12 +38,12 @@ export async function commandsPage(): Promise<Page> {
   });
   const blocks = [
     "# bulrushctl commands",
-    "`bulrushctl COMMAND --help` prints the same text. See [how to install it](../how-to/check-the-fleet.md), and the [fields of its JSON output](../../packages/ctl/README.md#json-output).",
+    "`bulrushctl COMMAND --help` prints the same text. See [how to install it](../how-to/check-the-fleet.md), and the [fields of its JSON output](../../packages/addons/ctl/README.md#json-output).",
     table(["Command", "Purpose"], index),
     "## Common options and exit codes",
     optionTable(KUBECONFIG_OPTIONS),
     "Unless a command states otherwise, the exit code is 0 on success, 1 for invalid or missing input, and 2 for an invalid command line.",
     ...(await Promise.all(COMMANDS.map(section))).flat(),
   ];
-  return { source: "the help texts in packages/ctl", blocks };
+  return { source: "the help texts in packages/addons/ctl", blocks };
 }

@@ -21,7 +21,7 @@ export const read = (path: string): string => readFileSync(join(REPOSITORY, path
 
 /** Returns the source files of the shipped programs, relative to the repository. */
 export function shippedFiles(): string[] {
-  const files = globSync("{proto,packages/*}/{src,bin}/**/*.ts", { cwd: REPOSITORY });
+  const files = globSync("{proto,packages/{,lib/,addons/}*}/{src,bin}/**/*.ts", { cwd: REPOSITORY });
   return files.filter((file) => !/\.test\.|\/test(?:ing|kit)\//.test(file));
 }
 

@@ -67,7 +67,7 @@ export function problemCodesPage(): Page {
     ...section(
       "Policy warnings",
       "`bulrushctl validate` warns about these likely mistakes in valid resources.",
-      listedCodes("packages/analysis/src/lint/warning.ts", "(?:ALL_)?WARNING_CODES"),
+      listedCodes("packages/addons/analysis/src/lint/warning.ts", "(?:ALL_)?WARNING_CODES"),
     ),
     ...section(
       "Disconnect codes",

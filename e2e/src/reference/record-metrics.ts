@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { must } from "@bulrush/base";
 import { REPOSITORY } from "../harness/paths.ts";
 
-const loadAsService = createRequire(join(REPOSITORY, "packages/runtime/package.json"));
+const loadAsService = createRequire(join(REPOSITORY, "packages/lib/runtime/package.json"));
 const { prototype } = loadAsService("prom-client").Registry;
 const register = prototype.registerMetric;
 prototype.registerMetric = function (this: unknown, metric: object): void {

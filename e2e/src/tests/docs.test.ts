@@ -74,7 +74,9 @@ test("each common search term appears in a heading", () => {
 });
 
 test("relative links resolve to existing files and headings", () => {
-  const otherPages = globSync(["CONTRIBUTING.md", "RELEASING.md", "{e2e,proto,packages/*}/*.md"], { cwd: REPOSITORY });
+  const otherPages = globSync(["CONTRIBUTING.md", "RELEASING.md", "{e2e,proto,packages/{,lib/,addons/}*}/*.md"], {
+    cwd: REPOSITORY,
+  });
   const links = findMatches(/\]\(([^)\s]+)\)/g, [...PAGES, ...PROGRAM_OUTPUT, ...otherPages]).filter(
     ([, link]) => !/^[a-z]+:/.test(link),
   );
@@ -88,7 +90,7 @@ test("relative links resolve to existing files and headings", () => {
 });
 
 test("documentation paths in alerts, manifests and source code resolve", () => {
-  const files = globSync(["deploy/**/*.{yaml,tpl,txt}", "packages/*/src/**/*.ts"], { cwd: REPOSITORY });
+  const files = globSync(["deploy/**/*.{yaml,tpl,txt}", "packages/{,lib/,addons/}*/src/**/*.ts"], { cwd: REPOSITORY });
   const references = findMatches(/\b(docs\/[\w/-]+\.md(?:#[\w-]+)?)/g, files);
   assert.ok(references.length > 20);
   for (const [file, reference] of references) {
@@ -124,7 +126,7 @@ function readUnsupportedMetrics(): readonly string[] {
 
 /** Returns the concatenated source code of all packages, excluding test files. */
 function readSources(): string {
-  const files = globSync("{proto,packages/*}/{src,bin}/**/*.ts", { cwd: REPOSITORY }).filter(
+  const files = globSync("{proto,packages/{,lib/,addons/}*}/{src,bin}/**/*.ts", { cwd: REPOSITORY }).filter(
     (file) => !file.includes(".test."),
   );
   return files.map((file) => readText(file)).join("\n");

@@ -146,5 +146,5 @@ test("only base/tls builds a TLS context", async () => {
   const pattern = "createSecureContext|setSecureContext|createSsl";
   const sources = ["packages/*.ts", "proto/*.ts", ":!*.test.ts", ":!*/testing/*", ":!*/bench/*"];
   const { stdout } = await run`git grep --untracked -lE ${pattern} -- ${sources}`;
-  assert.equal(stdout, "packages/base/src/tls.ts");
+  assert.equal(stdout, "packages/lib/base/src/tls.ts");
 });

@@ -5,7 +5,7 @@ import type { LoadedConfig } from "@bulrush/config";
 import { createSyncers, type DatastoreConfig } from "@bulrush/datastore";
 import { SYNCER_TYPES, type SyncerType } from "@bulrush/proto";
 import { ROUTES } from "@bulrush/proto/admin";
-import { type Auth, type AuthDependencies, createAuth } from "@bulrush/control-plane";
+import { type Auth, type AuthDependencies, createAuth } from "@bulrush/server-runtime";
 import type { DaemonRuntime, HttpServerHandle } from "@bulrush/runtime";
 import { addFleetRoutes, type AdminViews, serveAdminApi } from "./admin/admin-api.ts";
 import { createFleet, type FleetParts } from "./admin/create-fleet.ts";

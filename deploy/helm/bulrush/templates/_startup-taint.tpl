@@ -1,4 +1,4 @@
-{{/* The key of the startup taint. It equals STARTUP_TAINT in packages/model. */}}
+{{/* The key of the startup taint. It equals STARTUP_TAINT in packages/lib/model. */}}
 {{- define "bulrush.startupTaint.key" -}}
 startup-taint.cluster-autoscaler.kubernetes.io/bulrush
 {{- end }}

@@ -87,7 +87,7 @@ export class BgpSite implements AsyncDisposable {
     const env = { ...directory, FELIX_FELIXHOSTNAME: name, FELIX_TYPHAADDR: `${typha}:5473` };
     this.#programs.push(
       Program.start({ name: "bulrush-bgp", env, ...this.#placeOf(name, "bgp") }),
-      new Program(join(REPOSITORY, "packages/bgp/bin/bulrush-bird"), {
+      new Program(join(REPOSITORY, "packages/addons/bgp/bin/bulrush-bird"), {
         env: directory,
         ...this.#placeOf(name, "bird"),
       }),

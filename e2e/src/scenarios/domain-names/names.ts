@@ -183,7 +183,7 @@ function calicoResources(allowedEgressDomains: readonly string[]): Resource[] {
 }
 
 function ctl(dns: DnsLab, ...args: readonly string[]): string {
-  const command = ["--conditions=bulrush-source", join(REPOSITORY, "packages/ctl/bin/bulrushctl.ts"), ...args];
+  const command = ["--conditions=bulrush-source", join(REPOSITORY, "packages/addons/ctl/bin/bulrushctl.ts"), ...args];
   const { stdout, stderr, exitCode } = dns.node.run(() => execaSync(process.execPath, command, { reject: false }));
   // `explain` exits with 1 for a denied flow.
   assert.ok(exitCode === 0 || stdout !== "", stderr);

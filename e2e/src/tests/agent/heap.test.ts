@@ -58,7 +58,7 @@ function baseline(step: number): Resource[] {
  * not counted, because timers, histograms and lazily loaded modules change their number with time.
  */
 function countedClasses(): Set<string> {
-  const sources = globSync(["packages/*/src/**/*.ts", "proto/src/**/*.ts"], { cwd: REPOSITORY });
+  const sources = globSync(["packages/{,lib/,addons/}*/src/**/*.ts", "proto/src/**/*.ts"], { cwd: REPOSITORY });
   const text = sources.map((path) => readFileSync(join(REPOSITORY, path), "utf8")).join("\n");
   return new Set(["Map", "Set", ...(text.match(/(?<=^(?:export )?class )\w+/gm) ?? [])]);
 }

@@ -80,7 +80,7 @@ kernelTests(import.meta.filename, () => {
       FELIX_PROMETHEUSMETRICSENABLED: "true",
     };
     const startDaemon = () => keep(Program.start({ name: "bulrush-bgp", env, logFile }));
-    const startBird = () => keep(new Program(join(REPOSITORY, "packages/bgp/bin/bulrush-bird"), { logFile }));
+    const startBird = () => keep(new Program(join(REPOSITORY, "packages/addons/bgp/bin/bulrush-bird"), { logFile }));
     writeFileSync("/run/router.conf", routerConfig("hunter-1"));
     const args = ["-f", "-c", "/run/router.conf", "-s", "/run/router.ctl"];
     const router = keep(new Program("bird", { args, namespace, logFile }));

@@ -33,8 +33,7 @@ interface AcceptanceCase {
 /** Resources that the CRD schemas and `validateResource` must both accept or both reject. */
 const RULES = readJson<readonly RuleCase[]>("e2e", "testdata", "crd", "rules.json");
 const ACCEPTANCE = readJson<readonly AcceptanceCase[]>(
-  "packages",
-  "model",
+  "packages/lib/model",
   "testdata",
   "acceptance",
   "validation.json",

@@ -17,7 +17,7 @@ before(async () => {
 function run(program: string, args: readonly string[], input = "") {
   const env = { PATH: [dirname(executable), "/usr/bin", "/bin"].join(delimiter) };
   return execa(program, args, {
-    cwd: join(REPOSITORY, "packages/ctl/testdata"),
+    cwd: join(REPOSITORY, "packages/addons/ctl/testdata"),
     env,
     extendEnv: false,
     input,

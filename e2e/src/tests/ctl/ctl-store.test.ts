@@ -357,7 +357,7 @@ describe("a move with get --export and apply", { skip: skipWithoutKube() }, () =
   test("a copy of a directory gives agents the same data, including pod addresses", async () => {
     const [from, to] = [await directory(), await directory()];
     stores.push(from, to);
-    const shop = join(REPOSITORY, "packages/ctl/testdata/shop");
+    const shop = join(REPOSITORY, "packages/addons/ctl/testdata/shop");
     assert.equal((await runCli(["apply", "-f", shop], "", from.env)).code, 0);
     await move("all", from, to);
     const convert = async ({ env }: Store) => (await runCli(["convert", "-f", env["BULRUSH_DATASTORE_DIR"] ?? ""])).out;

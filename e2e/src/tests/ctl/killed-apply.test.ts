@@ -12,7 +12,7 @@ import { CALICO_V3 } from "@bulrush/model";
 import { tempDirectory } from "@bulrush/testkit";
 import { REPOSITORY } from "../../harness/paths.ts";
 
-const PROGRAM = join(REPOSITORY, "packages/ctl/bin/bulrushctl.ts");
+const PROGRAM = join(REPOSITORY, "packages/addons/ctl/bin/bulrushctl.ts");
 /** Number of GlobalNetworkSets to apply, chosen to outlast the kill. */
 const NEW_SETS = 700;
 const root = tempDirectory();

@@ -99,10 +99,10 @@ describe("with kubectl and Helm", { skip: skipWithoutKube() }, () => {
   });
 
   test("kustomizations put the same policy into different namespaces", async () => {
-    assert.deepEqual(await validated(join(REPOSITORY, "packages/ctl/testdata/repositories/kustomize-namespace")), [
-      "NetworkPolicy blog/deny-all blog/policy.yaml",
-      "NetworkPolicy shop/deny-all shop/policy.yaml",
-    ]);
+    assert.deepEqual(
+      await validated(join(REPOSITORY, "packages/addons/ctl/testdata/repositories/kustomize-namespace")),
+      ["NetworkPolicy blog/deny-all blog/policy.yaml", "NetworkPolicy shop/deny-all shop/policy.yaml"],
+    );
   });
 
   test("overlays are built, and their base and unused components are not", async () => {

@@ -42,7 +42,7 @@ test("suggest and rules --unused work for an administrator and for a namespace's
   const server = await KubeServer.start();
   t.after(() => server.stop());
   await server.admin.createNamespace("shop");
-  const cluster = readFileSync(join(REPOSITORY, "packages/ctl/testdata/suggest/cluster.yaml"), "utf8");
+  const cluster = readFileSync(join(REPOSITORY, "packages/addons/ctl/testdata/suggest/cluster.yaml"), "utf8");
   for (const object of objectsOf(`${cluster}---${TENANT}---${POD}`))
     if (object.metadata.namespace !== "default") await server.admin.create(object);
   const tenant = server.kubeconfigFor("tenant", await server.admin.createToken("shop", "tenant"));

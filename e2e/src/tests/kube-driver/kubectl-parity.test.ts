@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { systemClock } from "@bulrush/base";
-import { createAuth } from "@bulrush/control-plane";
+import { createAuth } from "@bulrush/server-runtime";
 import { openServerTransport } from "@bulrush/kube/client-node";
 import { ADMIN_AUDIENCE } from "@bulrush/proto/admin";
 import { tempDirectory } from "@bulrush/testkit";

@@ -9,7 +9,7 @@ import {
   ROUTES,
   type StatusView,
 } from "@bulrush/proto/admin";
-import { type AdminServerOptions, type HttpApp, httpError, limitRequests, serveAdmin } from "@bulrush/control-plane";
+import { type AdminServerOptions, type HttpApp, httpError, limitRequests, serveAdmin } from "@bulrush/server-runtime";
 import type { HttpServerHandle } from "@bulrush/runtime";
 import type { Fleet } from "../fleet/fleet.ts";
 

@@ -3,7 +3,7 @@ import { toJsonSchema } from "@valibot/to-json-schema";
 import type { FastifySchema } from "fastify";
 import type { GenericSchema } from "valibot";
 import { ROUTES } from "@bulrush/proto/admin";
-import { createHttpApp } from "@bulrush/control-plane";
+import { createHttpApp } from "@bulrush/server-runtime";
 import { silentLogger } from "@bulrush/runtime";
 
 /** Generates one OpenAPI document for all ports, from a temporary app that declares every route. */

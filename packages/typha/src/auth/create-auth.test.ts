@@ -5,12 +5,12 @@ import { must, systemClock } from "@bulrush/base";
 import { openDatastore } from "@bulrush/datastore";
 import type { KubeTransport } from "@bulrush/kube";
 import { ADMIN_AUDIENCE, ROUTES } from "@bulrush/proto/admin";
-import { createAuth } from "@bulrush/control-plane";
+import { createAuth } from "@bulrush/server-runtime";
 import { createMetrics, HealthAggregator, silentLogger as logger } from "@bulrush/runtime";
 import { ManualClock, tempDirectory, testRandom } from "@bulrush/testkit";
 import { loadTyphaConfig, RANDOM_PORT } from "../config/load-typha-config.ts";
 import { createTypha } from "../create-typha.ts";
-import { API_AUDIENCE, FakeCluster } from "@bulrush/control-plane/testing";
+import { API_AUDIENCE, FakeCluster } from "@bulrush/server-runtime/testing";
 import { dial, testHello } from "../testing/websocket-client.ts";
 
 const AGENT = "system:serviceaccount:kube-system:agent";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { datastoreConfig } from "@bulrush/control-plane/testing";
+import { datastoreConfig } from "@bulrush/server-runtime/testing";
 import { loadTyphaConfig } from "./load-typha-config.ts";
 
 type Env = Readonly<Record<string, string>>;

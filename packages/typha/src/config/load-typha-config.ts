@@ -1,7 +1,7 @@
 import { SYNC_PORT } from "@bulrush/proto";
 import { tryParseSelector } from "@bulrush/selector";
 import { type ConfigSources, loadConfig, type LoadedConfig } from "@bulrush/config";
-import { serverTlsProblems } from "@bulrush/control-plane";
+import { serverTlsProblems } from "@bulrush/server-runtime";
 import { DEFAULT_SERVER_SETTINGS, type SyncServerSettings } from "../server/settings.ts";
 import type { SyncTlsSettings } from "../server/tls-material.ts";
 import { TYPHA_TABLE, type TyphaConfig } from "./typha-table.ts";

@@ -14,7 +14,7 @@ import {
   type ValuesOf,
 } from "@bulrush/config";
 import { DEFAULT_LIMITS, LIMITS_CONFIG_MAP } from "@bulrush/fleet";
-import { SERVER_SETTINGS } from "@bulrush/control-plane";
+import { SERVER_SETTINGS } from "@bulrush/server-runtime";
 
 /** The parsed settings of a Typha process. Times are in seconds. */
 export type TyphaConfig = ValuesOf<typeof TYPHA_TABLE>;

@@ -6,7 +6,7 @@ import { changedSettings } from "@bulrush/config";
 import { readLocalSources } from "@bulrush/config/node";
 import { openDatastore, openDatastoreWriter } from "@bulrush/datastore";
 import { openServerTransport } from "@bulrush/kube/client-node";
-import { type Daemon, kubernetesConfig, runDaemon } from "@bulrush/control-plane";
+import { type Daemon, kubernetesConfig, runDaemon } from "@bulrush/server-runtime";
 import { LIVE_SETTINGS } from "../config/live-limits.ts";
 import { DEFAULT_CONFIG_FILE, loadTyphaConfig, watchTimeouts } from "../config/load-typha-config.ts";
 import type { TyphaConfig } from "../config/typha-table.ts";

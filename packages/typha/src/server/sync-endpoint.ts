@@ -20,7 +20,7 @@ import {
   type NodeIdentity,
   requestListener,
   takeTurns,
-} from "@bulrush/control-plane";
+} from "@bulrush/server-runtime";
 import type { Logger } from "@bulrush/runtime";
 import { type CertificateExpiry, clientCertificateExpiry, clientCertificateProblem } from "./client-identity.ts";
 import type { RateLimitedLog } from "./rate-limited-log.ts";

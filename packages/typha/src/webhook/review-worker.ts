@@ -1,5 +1,5 @@
 /** The script of the webhook's worker threads. */
-import { parseReview } from "@bulrush/control-plane/admission";
+import { parseReview } from "@bulrush/server-runtime/admission";
 import workerpool from "workerpool";
 import { type Findings, review, type ReviewInput } from "./review.ts";
 

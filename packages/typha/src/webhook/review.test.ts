@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BudgetLedger, convertResources, DEFAULT_BUDGET } from "@bulrush/convert";
 import { applyDefaults, type Resource } from "@bulrush/model";
-import type { AdmissionDecision } from "@bulrush/control-plane";
-import { parseReview } from "@bulrush/control-plane/admission";
+import type { AdmissionDecision } from "@bulrush/server-runtime";
+import { parseReview } from "@bulrush/server-runtime/admission";
 import { review } from "./review.ts";
 import { decisionOf } from "./webhook-server.ts";
 

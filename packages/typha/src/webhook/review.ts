@@ -33,7 +33,7 @@ import {
   resourceOf,
   type Submitted,
   validateSubmitted,
-} from "@bulrush/control-plane/admission";
+} from "@bulrush/server-runtime/admission";
 import { reviewRestore } from "./restore-review.ts";
 
 export interface ReviewInput {

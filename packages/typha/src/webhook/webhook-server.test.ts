@@ -8,7 +8,7 @@ import { json } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { convertResources, DEFAULT_BUDGET } from "@bulrush/convert";
 import { applyDefaults, type Resource } from "@bulrush/model";
-import type { AdmissionDecision } from "@bulrush/control-plane";
+import type { AdmissionDecision } from "@bulrush/server-runtime";
 import { createMetrics, silentLogger } from "@bulrush/runtime";
 import { CertificateAuthority, ManualClock, tempDirectory } from "@bulrush/testkit";
 import { loadTyphaConfig } from "../config/load-typha-config.ts";

@@ -1,7 +1,7 @@
 import { messageOf } from "@bulrush/base";
 import { type Budget, BudgetLedger } from "@bulrush/convert";
 import { notEnforcedMessage } from "@bulrush/datastore/api-group";
-import { type AdmissionDecision, httpError, type Review, serveWebhook, httpStatusOf } from "@bulrush/control-plane";
+import { type AdmissionDecision, httpError, type Review, serveWebhook, httpStatusOf } from "@bulrush/server-runtime";
 import type { DaemonRuntime, HttpServerHandle } from "@bulrush/runtime";
 import type { TyphaConfig } from "../config/typha-table.ts";
 import type { DatastoreConnection } from "../pipeline/datastore-connection.ts";

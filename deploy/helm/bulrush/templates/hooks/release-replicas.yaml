@@ -1,5 +1,5 @@
 {{- /*
-Removes the field owners of Typha's replica count: see packages/ctl/src/install/release-replicas.ts. The hook needs the
+Removes the field owners of Typha's replica count: see packages/addons/ctl/src/install/release-replicas.ts. The hook needs the
 right to patch the Deployment, so it runs only when an owner could cause a reset or a conflict.
 */ -}}
 {{- $live := include "bulrush.typha.live" . | fromYaml }}
