@@ -74,6 +74,8 @@ const rules = [
   ...Object.entries(FOLDER_LAYERS).flatMap(([name, layers]) =>
     layerRules("folder-layers", layers, (folder) => `${packagePath(name)}src/${folder}/`),
   ),
+  // This includes test code, so that the core builds and passes its tests without the folder.
+  { name: "add-on-in-core", from: { path: "^(packages/(?!addons/)|proto/)" }, to: { path: "^packages/addons/" } },
   {
     name: "package-without-layer",
     from: {},

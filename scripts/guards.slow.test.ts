@@ -42,10 +42,12 @@ test("the import check finds relative, dynamic and type-only violations", () => 
     ["io-in-pure-code", "typha/src/cache/io.ts", 'import "fs";'],
     ["folder-layers", "dataplane/src/kernel/table.ts", 'import "../loop/loop.ts";'],
     ["test-code-in-production", "calc/src/index.ts", 'export * from "./testing/fake.ts";'],
+    ["add-on-in-core", "agent/src/agent.test.ts", 'import "../../addons/analysis/src/lint.ts";'],
     ["file-cycle", "calc/src/a.ts", 'import type { B } from "./b.ts";'],
   ] as const;
   const output = violations("depcruise", ["packages"], {
     "packages/typha/src/server.ts": "",
+    "packages/addons/analysis/src/lint.ts": "",
     "packages/dataplane/src/loop/loop.ts": "",
     "packages/calc/src/testing/fake.ts": "",
     "packages/calc/src/b.ts": 'import "./a.ts";',

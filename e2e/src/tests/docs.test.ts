@@ -74,9 +74,12 @@ test("each common search term appears in a heading", () => {
 });
 
 test("relative links resolve to existing files and headings", () => {
-  const otherPages = globSync(["CONTRIBUTING.md", "RELEASING.md", "{e2e,proto,packages/{,lib/,addons/}*}/*.md"], {
-    cwd: REPOSITORY,
-  });
+  const otherPages = globSync(
+    ["CONTRIBUTING.md", "RELEASING.md", "{e2e,proto,packages,packages/{,lib/,addons/}*}/*.md"],
+    {
+      cwd: REPOSITORY,
+    },
+  );
   const links = findMatches(/\]\(([^)\s]+)\)/g, [...PAGES, ...PROGRAM_OUTPUT, ...otherPages]).filter(
     ([, link]) => !/^[a-z]+:/.test(link),
   );
@@ -86,6 +89,15 @@ test("relative links resolve to existing files and headings", () => {
     const target = path === "" ? join(REPOSITORY, page) : join(REPOSITORY, dirname(page), path);
     assert.ok(existsSync(target), `${page}: ${link}`);
     if (anchor !== undefined) assert.ok(readAnchors(target).has(anchor), `${page}: ${link}`);
+  }
+});
+
+test("each file that the tour links to declares the function or class that the link names", () => {
+  const links = [...readText("packages/README.md").matchAll(/\[`([#\w]+)`\]\(([^)]+\.ts)\)/g)];
+  assert.ok(links.length > 0);
+  for (const [, name, file] of links) {
+    const declaration = new RegExp(`^(?:export (?:function|class) | {2}(?:async )?)${name}[ (<]`, "m");
+    assert.ok(declaration.test(readText(`packages/${file}`)), `packages/${file} does not declare ${name}`);
   }
 });
 
