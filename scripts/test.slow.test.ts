@@ -93,7 +93,7 @@ test("reports passes, failures and skips from inside a namespace", { skip: skipW
   assert.match(stdout, /ℹ pass 1\nℹ fail 1\nℹ cancelled 0\nℹ skipped 1\n/);
 });
 
-test("runs a package's files in one process, keeps their hooks apart, and names the files that it leaves out", () => {
+test("runs a package's files in one process, keeps their hooks apart, and counts the files that it leaves out", () => {
   const logPid = `test("a", () => console.log("pid", process.pid));`;
   const { status, stdout } = runFiles(
     {
@@ -102,12 +102,22 @@ test("runs a package's files in one process, keeps their hooks apart, and names 
       "packages/b/src/one.test.ts": logPid,
       "packages/b/src/two.slow.test.ts": logPid,
     },
-    ["packages/"],
+    ["--verbose", "packages/"],
   );
   assert.equal(status, 0, stdout);
   const pids = stdout.match(/^pid \d+/gm) ?? [];
   assert.deepEqual([pids.length, new Set(pids).size, stdout.match(/^hook/gm)?.length], [3, 2, 1]);
-  assert.match(stdout, /not in the unit suite.*\n {2}packages\/b\/src\/two.slow.test.ts\n/);
+  assert.match(stdout, /Left out 1 slow test file\. Run: npm run test:e2e -- packages\/\n(ℹ .*\n)+$/);
+});
+
+test("prints progress and a failure with its output, but nothing of a test that passes", () => {
+  const { stdout } = runFiles({
+    "packages/a/src/a.test.ts": `test("quiet title", () => console.log("noise"));`,
+    "packages/b/src/b.test.ts": `test("loud title", () => { console.log("a clue"); throw new Error("boom"); });`,
+  });
+  for (const text of ["2 of 2 files finished", "loud title", "a clue", "boom"])
+    assert.ok(stdout.includes(text), stdout);
+  assert.doesNotMatch(stdout, /quiet title|noise/);
 });
 
 test("fails the empty file among files with tests", () => {

@@ -1,9 +1,9 @@
 /**
  * Runs one suite with Node's test runner. Usage: test.ts [--suite unit|e2e|all|vm|boot] [--long] [--concurrency N]
- * [--all] [--shard INDEX/COUNT] [--except PATTERN] [--changed [--base COMMIT]] [PATTERN...]
+ * [--verbose] [--shard INDEX/COUNT] [--except PATTERN] [--changed [--base COMMIT]] [PATTERN...]
  *
  * Test files are found below the working directory. A pattern selects the files whose path contains it, and
- * `--changed` those that a change since COMMIT can affect. With neither, the unit suite needs `--all` for its deferred files.
+ * `--changed` those that a change since COMMIT can affect. `--verbose` prints every test and its output.
  */
 import { execFileSync } from "node:child_process";
 import { globSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -12,15 +12,14 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { run } from "node:test";
 import { parseArgs } from "node:util";
-import { DEFERRED_TESTS } from "./deferred-tests.ts";
 import { report } from "./test-reporter.ts";
 import { affectedTests, changedFiles, defaultBase, packageOf } from "./test-selection.ts";
 
 /** The tests of `e2e` that need no server, browser or other download, and the one smoke test. */
 const LIGHT_E2E =
   /^e2e\/src\/(?:tests\/(?:smoke\.|docs\.|explain\/)|harness\/(?:lab|oracles|random)\/|bench\/|scenarios\/(?:robustness\/|full-run\/|quiet-machine\.))/;
-const isUnit = (file: string): boolean =>
-  file.startsWith("e2e/") ? LIGHT_E2E.test(file) : !file.endsWith(".slow.test.ts");
+const isSlow = (file: string): boolean => file.endsWith(".slow.test.ts");
+const isUnit = (file: string): boolean => !isSlow(file) && (!file.startsWith("e2e/") || LIGHT_E2E.test(file));
 
 /** These files run the short form of a scenario. `npm run test:full` runs the full forms, one at a time. */
 const isScenario = (file: string): boolean => file.startsWith("e2e/src/scenarios/tests/");
@@ -65,9 +64,6 @@ const SUITES = new Map([
   ["boot", { includes: bootsVm, filesPerCore: 1, testTimeoutSeconds: 3600 }],
 ]);
 
-/** The number of processes for a package whose tests would otherwise run long after all others have ended. */
-const PROCESSES_PER_PACKAGE: Readonly<Record<string, number>> = { "packages/addons/ctl": 2 };
-
 /** How many times longer a kernel test or a test in `e2e` takes than a pure test of the same size, roughly. */
 const SLOW_TEST_WEIGHT = 8;
 
@@ -83,7 +79,7 @@ const { values, positionals: patterns } = parseArgs({
   allowPositionals: true,
   options: {
     suite: { type: "string", default: "unit" },
-    all: { type: "boolean", default: false },
+    verbose: { type: "boolean", default: false },
     long: { type: "boolean", default: false },
     concurrency: { type: "string" },
     changed: { type: "boolean", default: false },
@@ -104,25 +100,36 @@ const matching = globSync(["{packages/{,lib/,addons/}*,proto,e2e}/src/**/*.test.
   .filter((file) => patterns.length === 0 || patterns.some((part) => file.includes(part)))
   .sort();
 const selected = values.changed ? await selectChanged(matching) : matching;
-const defers = values.suite === "unit" && !values.all && !values.changed && patterns.length === 0;
-const inSuite = selected.filter(suite.includes);
-const due = inSuite.filter((file) => !(defers && DEFERRED_TESTS.has(file)));
-if (due.length < inSuite.length)
-  process.stdout.write(
-    `Leaving out ${inSuite.length - due.length} slower files, which "npm test -- --all" also runs\n`,
-  );
-const inShard = due.filter((_, index) => index % shardCount === shard - 1);
+const inShard = selected.filter(suite.includes).filter((_, index) => index % shardCount === shard - 1);
 const files = inShard.filter((file) => !values.except.some((part) => file.includes(part)));
-const others = selected.filter((file) => !suite.includes(file));
-if (others.length > 0 && (values.changed || patterns.length > 0)) {
-  const shown = others.slice(0, 5).map((file) => `  ${file}\n`);
-  if (others.length > shown.length) shown.push(`  and ${others.length - shown.length} more\n`);
-  process.stdout.write(`Selected, but not in the ${values.suite} suite (see CONTRIBUTING.md):\n${shown.join("")}`);
-}
 if (files.length === 0) {
+  process.stdout.write(describeLeftOut());
   if (!values.changed) usageError(`No test file of the ${values.suite} suite matches ${patterns.join(", ")}`);
   process.stdout.write(`The change affects no test file of the ${values.suite} suite\n`);
   process.exit(0);
+}
+
+/** Returns one line for each other suite that has selected files, with the command that runs them. */
+function describeLeftOut(): string {
+  const others = selected.filter((file) => !suite.includes(file));
+  const slow = others.filter(isSlow);
+  const rest = others.filter((file) => !isSlow(file));
+  const pattern = values.changed ? " -- --changed" : patterns.length > 0 ? ` -- ${patterns.join(" ")}` : "";
+  const groups = [
+    [rest.filter(isUnit).filter((file) => !needsVm(file)), "unit", `npm test${pattern}`],
+    [slow, "slow", `npm run test:e2e${pattern || " -- .slow."}`],
+    [rest.filter((file) => !isUnit(file) && !needsVm(file)), "end-to-end", `npm run test:e2e${pattern}`],
+    [rest.filter(needsVm), "virtual machine", "npm run test:vm"],
+  ] as const;
+  // Whoever names another suite knows that it is a part.
+  const isListed = values.suite === "unit" || files.length === 0;
+  return groups
+    .filter(([members]) => isListed && members.length > 0)
+    .map(
+      ([members, kind, command]) =>
+        `Left out ${members.length} ${kind} test ${members.length === 1 ? "file" : "files"}. Run: ${command}\n`,
+    )
+    .join("");
 }
 
 async function selectChanged(tests: readonly string[]): Promise<string[]> {
@@ -149,15 +156,11 @@ function planProcesses(): Map<string, readonly string[]> {
     .filter((file) => !sharesProcess(file))
     .map((file) => ({ script: file, members: [file], weight: weightOf(file) }));
   const runner = JSON.stringify(import.meta.resolve("./test-group.ts"));
-  for (const [name, all] of Map.groupBy(files.filter(sharesProcess), packageOf))
-    for (const [part, members] of Map.groupBy(all, (_, index) => index % (PROCESSES_PER_PACKAGE[name] ?? 1))) {
-      const script = join(scratch, `${name.replaceAll("/", "-")}-${part}.mjs`);
-      writeFileSync(
-        script,
-        `import { runTestFiles } from ${runner};\nawait runTestFiles(${JSON.stringify(members)});\n`,
-      );
-      plan.push({ script, members, weight: sizeOf(all) * (name === "e2e" ? SLOW_TEST_WEIGHT : 1) });
-    }
+  for (const [name, members] of Map.groupBy(files.filter(sharesProcess), packageOf)) {
+    const script = join(scratch, `${name.replaceAll("/", "-")}.mjs`);
+    writeFileSync(script, `import { runTestFiles } from ${runner};\nawait runTestFiles(${JSON.stringify(members)});\n`);
+    plan.push({ script, members, weight: sizeOf(members) * (name === "e2e" ? SLOW_TEST_WEIGHT : 1) });
+  }
   return new Map(plan.toSorted((a, b) => b.weight - a.weight).map(({ script, members }) => [script, members]));
 }
 
@@ -199,4 +202,11 @@ const events = run({
     ...(isVm ? [`--test-skip-pattern=${MISSING_KERNEL_FEATURE}`] : []),
   ],
 });
-await pipeline(report(events, plan, { failOnSkip: isVm || values.suite === "boot" }), process.stdout);
+await pipeline(
+  report(events, plan, {
+    failOnSkip: isVm || values.suite === "boot",
+    verbose: values.verbose,
+    note: describeLeftOut(),
+  }),
+  process.stdout,
+);
