@@ -1,6 +1,6 @@
 import { parseArgs } from "node:util";
 import { SYNCER_TYPES, type SyncerType } from "@bulrush/proto";
-import { parseServerAddress, type ServerAddress, tlsFromParameters, type TLSParameters } from "@bulrush/sync-client";
+import { parseServerAddresses, type ServerAddress, tlsFromParameters, type TLSParameters } from "@bulrush/sync-client";
 import { BAD_BEHAVIORS, type BadBehavior, type LoadPlan } from "./load-plan.ts";
 
 export const HELP: string = `Usage: bulrush-sync-load --server HOST:PORT [--server ...] [options]
@@ -94,7 +94,7 @@ const OPTIONS = {
 export function readArguments(argv: readonly string[]): LoadArguments | undefined {
   const { values } = parseArgs({ args: [...argv], options: OPTIONS });
   if (values.help) return undefined;
-  const servers: readonly ServerAddress[] = values.server.map(parseServerAddress);
+  const servers: readonly ServerAddress[] = values.server.flatMap(parseServerAddresses);
   if (servers.length === 0) throw new Error("--server HOST:PORT is required");
   const integer = (name: keyof typeof OPTIONS, min = 0): number => {
     const text = String(values[name]);

@@ -220,7 +220,7 @@ async function run({ progress }: ScenarioOptions): Promise<ScenarioFigures> {
   } finally {
     await Promise.all(clients.map((client) => client.stop()));
     await hosts.stop();
-    await proxy.close();
+    proxy.close();
     await etcd.stop();
   }
 }

@@ -4,7 +4,7 @@ export type {
   SyncClientOptions,
   SyncClientState,
 } from "./options.ts";
-export { formatServerAddress, parseServerAddress, parseServerAddresses, type ServerAddress } from "./server-address.ts";
+export { formatServerAddress, parseServerAddresses, type ServerAddress } from "./server-address.ts";
 export { type TLSMaterial, type TLSParameters, tlsFromParameters } from "./tls.ts";
 export { addressServers } from "./discovery/address-servers.ts";
 export { tlsOptions } from "./tls-check.ts";

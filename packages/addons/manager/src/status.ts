@@ -36,8 +36,11 @@ function taskFailing(task: string, cause: string | undefined): FleetProblem[] {
 /** Returns the certificate in a file, or undefined if there is none. The server reports a file that it cannot load. */
 function readCertificate(file: string): ManagerStatus["certificate"] {
   try {
-    const { subject = "", validToDate } = new X509Certificate(readFileSync(file));
-    return { role: "server", subject: subject.replaceAll("\n", ", "), notAfter: validToDate.toISOString() };
+    const certificate = new X509Certificate(readFileSync(file));
+    // Node.js gives no subject for a certificate that has only alternative names, although its type says otherwise.
+    const subjectLines = certificate.subject as string | undefined;
+    const subject = subjectLines?.replaceAll("\n", ", ") ?? "";
+    return { role: "server", subject, notAfter: certificate.validToDate.toISOString() };
   } catch {
     return undefined;
   }
