@@ -6,7 +6,7 @@ import { silentLogger } from "@bulrush/runtime";
 import type { SettingsChange } from "./effective-settings.ts";
 import { EXIT_RESTART, SettingsReloader } from "./settings-reloader.ts";
 
-const MESSAGE = { source_to_raw_config: {} } as ConfigUpdate;
+const MESSAGE = { source_to_raw_config: new Map() } as unknown as ConfigUpdate;
 
 /** Creates a reloader for which every change needs the given kind of reload. */
 function setUp(reload: string, canRebuild: boolean): { reloader: SettingsReloader; events: string[] } {

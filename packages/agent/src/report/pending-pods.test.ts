@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Update } from "@bulrush/model";
+import { UNCONFIRMED_ADDRESSES_ANNOTATION, type Update } from "@bulrush/model";
 import { updateOf } from "../testing/updates.ts";
 import { PendingPods } from "./pending-pods.ts";
 
@@ -12,7 +12,8 @@ function pod(hostname: string, ipv4_nets: readonly string[]): Update {
     workload: "shop/web",
     endpoint: "eth0",
   } as const;
-  return updateOf(key, { ipv4_nets, ipv6_nets: [] });
+  const annotations = new Map([[UNCONFIRMED_ADDRESSES_ANNOTATION, "true"]]);
+  return updateOf(key, { ipv4_nets, ipv6_nets: [], annotations });
 }
 
 test("lists a local pod until it has an address, or the source restarts", () => {

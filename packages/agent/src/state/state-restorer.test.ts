@@ -10,7 +10,7 @@ const guid = (value: string): Update => updateOf({ type: "GlobalConfig", name: "
 const HOST_ENDPOINT = updateOf({ type: "HostEndpoint", hostname: "elm", endpoint: "eth0" }, {});
 
 async function restore(saved: readonly Update[], hasRules: boolean) {
-  const clock = new ManualClock();
+  const clock = new ManualClock(Date.UTC(2027, 0, 1));
   const events: string[] = [];
   const restorer: StateRestorer = new StateRestorer({
     clock,
