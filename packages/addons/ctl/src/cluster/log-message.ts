@@ -24,6 +24,7 @@ const WARNING_RECORD = v.pipe(
     msg: v.string(),
     error: detail,
     problem: detail,
+    problems: v.fallback(v.optional(v.array(v.string())), undefined),
     reason: detail,
   }),
 );
@@ -40,8 +41,8 @@ export function lastLogMessage(log: string): string | undefined {
   for (const line of lines.toReversed()) {
     const record = v.safeParse(WARNING_RECORD, line);
     if (!record.success) continue;
-    const { msg, error, problem, reason } = record.output;
-    const cause = error ?? problem ?? reason;
+    const { msg, error, problem, problems, reason } = record.output;
+    const cause = error ?? problem ?? problems?.join("; ") ?? reason;
     return truncate(cause === undefined ? msg : `${msg}: ${cause}`, MAX_LENGTH);
   }
   return undefined;
