@@ -40,6 +40,7 @@ interface RecordedDataplane {
   readonly sent: ToDataplane[];
   sends: number;
   readonly marks: number[];
+  readonly inputs: object[];
   readonly events: DataplaneEvents;
   stopped: boolean;
 }
@@ -58,6 +59,7 @@ async function rig() {
         sends: 0,
         sent: [],
         marks: [],
+        inputs: [],
         events,
         stopped: false,
       };
@@ -68,6 +70,7 @@ async function rig() {
           return Promise.resolve(void recorded.sent.push(...messages));
         },
         mark: (sequence) => void recorded.marks.push(sequence),
+        setInputs: (inputs) => void recorded.inputs.push(inputs),
         stop: () => {
           recorded.stopped = true;
           return Promise.resolve();
@@ -118,6 +121,17 @@ test("reconfigure() replaces the dataplane and replays the state in dependency o
   );
   await live.stop();
   assert.equal(dataplaneAt(1).stopped, true);
+});
+
+test("setInputs() passes on only what has changed, and a replacement gets every input", async () => {
+  const { live, dataplaneAt } = await rig();
+  live.setInputs({ isStale: true, controlAddresses: [] });
+  live.setInputs({ isStale: true, controlAddresses: [] });
+  live.setInputs({ isStale: false, controlAddresses: [] });
+  await live.reconfigure(configWithPrefix("2"));
+  assert.deepEqual(dataplaneAt(0).inputs, [{ isStale: true, controlAddresses: [] }, { isStale: false }]);
+  assert.deepEqual(dataplaneAt(1).inputs, [{ isStale: false, controlAddresses: [] }]);
+  await live.stop();
 });
 
 test("reconfigure() keeps the current dataplane when the replacement fails to start", async () => {

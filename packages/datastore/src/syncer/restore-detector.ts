@@ -45,8 +45,9 @@ interface RestoreDetectorOptions {
 /**
  * Decides when one kind must be listed again because its watch cannot be trusted.
  *
- * Invariants: `needsList` stays true until a list has completed. At most one probe is in flight. Clients are untrusted,
- * so after a list that one of them caused in vain, none can cause another until the datastore connection is lost.
+ * Invariants: `needsList` stays true until a list has completed or was forbidden. At most one probe is in flight. Clients
+ * are untrusted, so after a list that one of them caused in vain, none can cause another until the datastore
+ * connection is lost.
  */
 export class RestoreDetector {
   readonly #options: RestoreDetectorOptions;

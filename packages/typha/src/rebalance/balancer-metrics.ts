@@ -1,4 +1,5 @@
 import type { Counter, Metrics } from "@bulrush/runtime";
+import type { ShedReason } from "./plan-shed.ts";
 
 export type BalancerMetrics = ReturnType<typeof createBalancerMetrics>;
 
@@ -38,7 +39,7 @@ export function createBalancerMetrics(metrics: Metrics, dropped: Counter) {
       typhas.set(typhaCount);
       nodes.set(nodeCount);
     },
-    shed(reason: "limit" | "imbalance") {
+    shed(reason: ShedReason) {
       dropped.inc();
       shed.with({ reason }).inc();
     },

@@ -4,7 +4,7 @@ import type { BalanceView, ConnectionLimit, ServerLoad } from "@bulrush/proto/ad
 import type { Runtime } from "@bulrush/runtime";
 import type { BalancerMetrics } from "./balancer-metrics.ts";
 import { PeerTable } from "./peer-table.ts";
-import { pickTargets, planShed, type ShedPlan } from "./plan-shed.ts";
+import { pickTargets, planShed, type ShedPlan, type ShedReason } from "./plan-shed.ts";
 import { RecentlyShed } from "./recently-shed.ts";
 import { Reservations } from "./reservations.ts";
 import { StreamTypes } from "./stream-types.ts";
@@ -34,7 +34,7 @@ export interface BalancedStream {
   /** Unix time at which the client connected. */
   readonly connectedAtMs: number;
   /** Asks the client to move to one of `peers`, which are `host:port` addresses in order of preference. */
-  goodbye(reason: string, peers: readonly string[], cause: "limit" | "imbalance"): void;
+  goodbye(reason: string, peers: readonly string[], cause: ShedReason): void;
 }
 
 export interface BalancerOptions extends Runtime {
@@ -359,11 +359,13 @@ export class Balancer {
     this.#peers.recordSent(chosen, stream.type);
     this.#recent.add(stream.clientId, clock.nowMs());
     metrics.shed(plan.reason);
-    const explanation =
-      plan.reason === "limit" ? `and its limit is ${this.#limit.limit}` : "and other replicas have fewer";
+    const explanations: Record<ShedReason, string> = {
+      limit: `its limit is ${this.#limit.limit}`,
+      imbalance: "other replicas have fewer",
+    };
     const types = [...countTypes(all)].map(([type, count]) => `${type} ${count}`).join(", ");
     stream.goodbye(
-      `This server has ${all.length} streams (${types}), ${explanation}`,
+      `This server has ${all.length} streams (${types}), and ${explanations[plan.reason]}`,
       [chosen, ...pickTargets(others, MAX_SUGGESTED_PEERS - 1, random)],
       plan.reason,
     );

@@ -33,12 +33,15 @@ export interface ShedInputs {
   readonly rounding: number;
 }
 
+/** The rule that moves a client: the connection limit, or the even spread. It is a metric label, and appears in the audit trail. */
+export type ShedReason = "limit" | "imbalance";
+
 export type ShedPlan =
   /** No connection is shed. `stuck` means that the replica is over its limit but no peer has capacity. */
   | { readonly type: "idle"; readonly stuck: boolean }
   | {
       readonly type: "shed";
-      readonly reason: "limit" | "imbalance";
+      readonly reason: ShedReason;
       /** Syncer type of the clients to disconnect. Undefined (any type) if `ownTypes` is empty. */
       readonly syncer: string | undefined;
       /** Number of client streams to move to other replicas, at least 1. */

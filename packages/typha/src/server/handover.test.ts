@@ -46,8 +46,8 @@ function publish({ cache, clock }: Fixture, text: string): void {
 test("handOver() suggests other replicas and serves the client until it disconnects", async () => {
   const fixture = await createFixture();
   const { client, session, server, clock } = fixture;
-  session.handOver("100 streams", ["10.0.0.2:5473", "10.0.0.3:5473"]);
-  session.handOver("again", []);
+  session.handOver("100 streams", ["10.0.0.2:5473", "10.0.0.3:5473"], "limit");
+  session.handOver("again", [], "limit");
   publish(fixture, "a=2@2");
   await settle();
   const [goodbye, delta, ...rest] = client.messages;
@@ -67,7 +67,7 @@ test("handOver() suggests other replicas and serves the client until it disconne
 
 test("handOver() closes the connection after five seconds without a second goodbye", async () => {
   const { client, session, server, clock } = await createFixture();
-  session.handOver("100 streams", []);
+  session.handOver("100 streams", [], "limit");
   await settle();
   client.messages.splice(0);
   await clock.advance(6100);
@@ -79,7 +79,7 @@ test("handOver() closes the connection after five seconds without a second goodb
 
 test("a drain does not wait for a handover to time out", async () => {
   const { client, session, server, clock } = await createFixture();
-  session.handOver("100 streams", []);
+  session.handOver("100 streams", [], "limit");
   await settle();
   const drained = server.drain();
   await clock.advance(1100);

@@ -1,4 +1,4 @@
-{{- /* Admits the writes of packages/ipam, and no others. */ -}}
+{{- /* Admits the writes of packages/agent/src/ipam, and no others. */ -}}
 {{- if .Values.admissionPolicies.enabled }}
 {{ include "bulrush.admission.policy" (list . "bulrush-own-ipam") }}
 spec:

@@ -51,7 +51,7 @@ export class FileWatch implements WatchStream {
   }
 }
 
-/** Unpacks an item only when it is needed, so that a held event stays small. */
+/** Unpacks an item only when it is needed, so that a throttled event stays small. */
 function withUnpackedItem(event: WatchEvent): WatchEvent {
   if (event.type !== "added" && event.type !== "modified") return event;
   const item: Packed<Item> = event.item;
