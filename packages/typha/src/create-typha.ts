@@ -43,6 +43,8 @@ export interface TyphaDependencies extends DatastoreOpeners, AuthDependencies, D
    * connection limit is MaxConnectionsUpperLimit.
    */
   readonly openServices?: () => Promise<ServiceTransport>;
+  /** Whether Typha runs in Kubernetes, where a Service can list other replicas. */
+  readonly isInCluster?: boolean;
   /** This Typha's host or pod name, sent to clients in the welcome message. */
   readonly serverName: string;
   /** Called once, when the Felix stream is first in sync. */
@@ -99,13 +101,20 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
     });
   }
 
+  async function isAlone(signal: AbortSignal): Promise<boolean> {
+    if (config.ConnectionRebalancingMode === "kubernetes") {
+      const replicas = await parts.service.list(signal);
+      // The Service should list at least this replica, so an empty list proves nothing.
+      return replicas.length > 0 && replicas.every(({ state }) => state === "terminating");
+    }
+    if (balancer !== undefined) return !balancer.view().peers.some(({ acceptsClients }) => acceptsClients);
+    return config.Peers.length === 0 && deps.isInCluster !== true;
+  }
+
   async function shutDown(): Promise<void> {
     stopping.abort(new Error("Typha is stopping"));
     health.report();
-    const drained = parts.server.drain();
-    if (config.ConnectionRebalancingMode === "kubernetes")
-      await drainToReplicas(drained, { clock: deps.clock, logger: deps.logger, service: parts.service });
-    else await drained;
+    await drainToReplicas(parts.server.drain(), { clock: deps.clock, logger: deps.logger, isAlone });
     // Until now, the other replicas have read this one's clients through the port. The server rejects new clients itself.
     listener.close();
     parts.server.close();

@@ -218,6 +218,9 @@ kernelTests(import.meta.filename, () => {
       assert.doesNotMatch(await guest.shell(`journalctl -u ${TYPHA}`), /Failed|EPERM|EACCES|EROFS/);
       assert.equal(await guest.shell(`systemd-analyze verify ${TYPHA}`), "");
       await guest.shell(`systemd-analyze security --threshold=30 ${TYPHA}`);
+      // The healthy local agent must not answer for a replica that is down.
+      await guest.shell(`systemctl stop ${TYPHA}`);
+      assert.match(await guest.shell("! bulrushctl status 2>&1"), /systemctl status bulrush-typha/);
       await guest.shell(`systemctl disable --now ${TYPHA}; rm -r /etc/bulrush/tls`);
     });
 

@@ -14,7 +14,7 @@ export {
 export { type Diagnosis, diagnose, type Finding, isOutage, outageEffect } from "./health/diagnose.ts";
 export { type PolicyStatus, RolloutAssessment } from "./health/assess-rollout.ts";
 export { canMoveTo, connectionLimit, limitOf, toleratedDifference } from "./limits/connection-limit.ts";
-export { explainFailover, explainLimit, explainMoves } from "./limits/explain-limit.ts";
+export { explainBounds, explainFailover, explainLimit, explainMoves } from "./limits/explain-limit.ts";
 export { type FleetLimits, fleetLimits } from "./limits/fleet-limits.ts";
 export { error as errorProblem } from "./health/fleet-problem.ts";
 export { isolationSummary, mostOpenFirst } from "./health/isolation.ts";

@@ -1,5 +1,5 @@
 import { maxOf, minOf } from "@bulrush/base";
-import { explainFailover, explainLimit, explainMoves, fleetLimits, forecastLimit } from "@bulrush/fleet";
+import { explainBounds, explainFailover, explainLimit, explainMoves, fleetLimits, forecastLimit } from "@bulrush/fleet";
 import type { FleetView, StatusView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
@@ -212,10 +212,7 @@ function Limit({ fleet }: Props): JSX.Element | null {
       <ul class="panel">
         <li>
           <strong>{formatCount(limit)} per Typha:</strong> {explainLimit({ ...inputs, connections })}
-          <div class="dim small">
-            The bounds are {formatCount(inputs.lower)} to {formatCount(inputs.upper)}. Only the upper bound rejects
-            clients.
-          </div>
+          <div class="dim small">The bounds are {explainBounds(inputs, limits.typhas)}.</div>
         </li>
         <li>
           <strong>Moving:</strong> {explainMoves(limits)}

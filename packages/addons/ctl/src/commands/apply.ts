@@ -71,7 +71,7 @@ export const apply: Command = withOutputFormat({
     const force = args.has("force-conflicts");
     // Annotations have a resolution of one second.
     // Ask before the write, because the change may cut this command off from the API server.
-    const needsRollback = confirmWithinMs !== undefined && !isDryRun && (await lacksManager(args, io));
+    const rollbackNotice = confirmWithinMs !== undefined && !isDryRun ? await findRollbackNotice(args, io) : undefined;
     const deadlineMs = confirmWithinMs && Math.ceil((Date.now() + confirmWithinMs) / 1000) * 1000;
     const unconfirmed = new Set<Resource>();
     const permanent = new Set<string>();
@@ -122,10 +122,7 @@ export const apply: Command = withOutputFormat({
           ? "No policy changed, so nothing will be reverted.\n"
           : `Run "bulrushctl confirm" before ${formatTimestamp(deadlineMs)}, or the change will be reverted.\nTo revert it now, run "bulrushctl rollback".\n`,
       );
-      if (unconfirmed.size > 0 && needsRollback)
-        await io.err.write(
-          'The manager is disabled. Agents revert the change at the deadline, but the stored policy then needs "bulrushctl rollback".\n',
-        );
+      if (unconfirmed.size > 0 && rollbackNotice !== undefined) await io.err.write(`${rollbackNotice}\n`);
       const [namespace, ...others] = new Set(Array.from(unconfirmed, ({ metadata }) => metadata.namespace));
       if (namespace !== undefined && others.length === 0)
         await io.err.write(`If you may not read other namespaces, add "-n ${namespace}".\n`);
@@ -134,10 +131,17 @@ export const apply: Command = withOutputFormat({
   },
 });
 
-/** Returns true if the datastore is a cluster whose release has no manager, and false if that is unknown. */
-async function lacksManager(args: Arguments, io: CommandIo): Promise<boolean> {
-  if (needsDirectory(io.env) || datastoreConfigFromEnvironment(io.env).type !== "kubernetes") return false;
-  return findInstallation(args, io).then(isManagerDisabled, () => false);
+/** Returns what the user must do after a revert if no manager restores the stored policy. */
+async function findRollbackNotice(args: Arguments, io: CommandIo): Promise<string | undefined> {
+  if (needsDirectory(io.env)) return undefined;
+  const { type } = datastoreConfigFromEnvironment(io.env);
+  const revert = "Agents revert the change at the deadline";
+  const remedy = 'the stored policy then needs "bulrushctl rollback"';
+  // Nothing in etcd says whether a manager runs.
+  if (type === "etcdv3") return `${revert}. Unless you run a manager, ${remedy}.`;
+  if (type !== "kubernetes") return undefined;
+  const isDisabled = await findInstallation(args, io).then(isManagerDisabled, () => false);
+  return isDisabled ? `The manager is disabled. ${revert}, but ${remedy}.` : undefined;
 }
 
 /** Leaves a Calico policy's `types` to the writer, which stores them only in an API group that needs them. */

@@ -129,8 +129,10 @@ async function findReplicas(program: Program, args: Arguments, io: CommandIo): P
     });
   if (await canConnect({ port: Number(port) })) return localReplica(localUrl, tokenFileOf(args, io));
   if (config.inCluster !== undefined) return inCluster();
+  const where =
+    program === MANAGER ? "the manager's host" : "a replica's host. If this is one, run systemctl status bulrush-typha";
   throw inputError(
-    `Cannot find ${program === MANAGER ? "the manager" : "Typha"}: there is no kubeconfig (KUBECONFIG or ~/.kube/config), and nothing listens at ${localUrl}. Set --kubeconfig or --admin, or run the command on ${program === MANAGER ? "the manager's" : "a replica's"} host.`,
+    `Cannot find ${program === MANAGER ? "the manager" : "Typha"}: there is no kubeconfig (KUBECONFIG or ~/.kube/config), and nothing listens at ${localUrl}. Set --kubeconfig or --admin, or run the command on ${where}.`,
   );
 }
 

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { pluralize, pushAll, systemClock } from "@bulrush/base";
+import { isOutage } from "@bulrush/fleet";
 import { formatKey, isPendingEndpoint, objectName, plainValue, type Policy, type Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import { type ComparedKV, type CompareRequest, ROUTES } from "@bulrush/proto/admin";
@@ -136,7 +137,7 @@ async function runWait(args: Arguments, io: CommandIo): Promise<number> {
   const problems = view.problems.filter(({ severity, kind }) => severity === "error" || SHOWN_WARNINGS.has(kind));
   await printProblems(
     { problems, omittedProblems: view.healthy ? 0 : view.omittedProblems },
-    { perKind: MAX_SHOWN_PER_KIND },
+    { perKind: MAX_SHOWN_PER_KIND, isDown: isOutage(view) },
     io.err,
   );
   if (!view.healthy) return 1;

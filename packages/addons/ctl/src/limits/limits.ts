@@ -1,6 +1,7 @@
 import { pluralize } from "@bulrush/base";
 import {
   DEFAULT_LIMITS,
+  explainBounds,
   explainFailover,
   explainLimit,
   explainMoves,
@@ -152,13 +153,13 @@ function formatForecast(
   live: FleetLimits | undefined,
   isPlanned: boolean,
 ): string {
-  const { typhas, lower, upper } = inputs;
+  const { typhas } = inputs;
   const { limits } = live?.status ?? {};
   const tuned = LIMIT_NAMES.flatMap((name) => (limits?.tuned.includes(name) ? `${name}=${limits.settings[name]}` : []));
   const rows: readonly (readonly [string, string])[] = [
     ["limit", `${pluralize(limit, "connection")} per Typha (${reason})`],
     ["formula", explainLimit({ ...inputs, connections })],
-    ["bounds", `${lower} to ${upper}; only the upper bound rejects clients`],
+    ["bounds", explainBounds(inputs, live === undefined || isPlanned ? [] : live.typhas)],
     ["total", `${pluralize(connections, "connection")} on ${pluralize(typhas, "Typha")}`],
     ...(live?.rejected ? [["now", `${pluralize(live.rejected, "client")} rejected`] as const] : []),
     ...(live === undefined || isPlanned ? [] : [["moving", explainMoves(live)] as const]),

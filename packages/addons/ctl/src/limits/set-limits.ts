@@ -140,9 +140,8 @@ async function readConfigMap({ transport, namespace }: Installation, uid: string
 }
 
 /** Returns the connections of the whole fleet. An agent that is down at this moment needs one too. */
-function expectedConnections({ inputs, status }: FleetLimits): number {
-  const countedTypes = status.balance?.settings.countedTypes ?? 1;
-  return Math.max(inputs.connections ?? inputs.nodes * countedTypes, inputs.nodes);
+function expectedConnections({ inputs }: FleetLimits): number {
+  return Math.max(inputs.connections, inputs.nodes);
 }
 
 /** Throws CTL_INPUT unless the fleet fits under `upper` with one replica down, as in every rollout and drain. */

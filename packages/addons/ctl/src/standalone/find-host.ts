@@ -11,8 +11,11 @@ import type { CommandIo } from "../cli/io.ts";
 
 /** The directory that the packages configure. */
 const DEFAULT_DIRECTORY = "/etc/bulrush/policy";
-/** systemd keeps this directory while the packaged Typha runs. Unlike a port, it cannot belong to another user. */
-const TYPHA_RUNTIME_DIRECTORY = "/run/bulrush-typha";
+/**
+ * systemd keeps the first path while the packaged Typha runs, and the second while its unit is enabled, even if Typha
+ * has crashed. Unlike a port, neither can belong to another user.
+ */
+const TYPHA_PATHS = ["/run/bulrush-typha", "/etc/systemd/system/multi-user.target.wants/bulrush-typha.service"];
 
 /** Returns whether the environment configures no datastore, or a file datastore without its directory. */
 export function needsDirectory(env: CommandIo["env"]): boolean {
@@ -52,5 +55,5 @@ export async function addressesLocalHost(args: Arguments, io: CommandIo): Promis
 
 /** Returns whether this host is a replica's. The packages start a standalone agent there too, which --socket selects. */
 export function addressesLocalTypha(args: Arguments): boolean {
-  return !args.has("socket") && existsSync(TYPHA_RUNTIME_DIRECTORY);
+  return !args.has("socket") && TYPHA_PATHS.some((path) => existsSync(path));
 }

@@ -71,7 +71,8 @@ const MAX_NAMES = 20;
 /** The requests have this much headroom, so an autoscaled cluster may exceed its size a little without a warning. */
 const SIZE_TOLERANCE = 1.2;
 const LAG_REMEDY = "Check the agent's log and CPU usage";
-const CAPACITY_REMEDY = "Run bulrushctl limits. Then raise the upper bound with bulrushctl limits set, or add replicas";
+const CAPACITY_REMEDY =
+  "Run bulrushctl limits. Then raise the upper bound with bulrushctl limits set or in typha.cfg, or add replicas";
 const NO_CLUSTER: ClusterFacts = { namespace: "", unreadyTyphas: [], unreadyAgents: [] };
 
 /**

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { explainFailover, explainLimit, explainMoves } from "./explain-limit.ts";
 import type { FleetLimits } from "./fleet-limits.ts";
 
-const INPUTS = { typhas: 3, nodes: 60, syncerTypes: 1, lower: 1, upper: 10_000 };
+const INPUTS = { connections: 60, typhas: 3, nodes: 60, syncerTypes: 1, lower: 1, upper: 10_000 };
 
 test("explainLimit() shows the numbers that produce the limit", () => {
   const cases = [

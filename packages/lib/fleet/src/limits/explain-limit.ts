@@ -1,7 +1,7 @@
 /** Puts the connection limit into words, so that `bulrushctl limits` and the console say the same. */
-import { pluralize } from "@bulrush/base";
+import { formatList, pluralize } from "@bulrush/base";
 import { connectionLimit, neededLimit } from "./connection-limit.ts";
-import type { FleetLimits } from "./fleet-limits.ts";
+import { boundsOf, type FleetLimits } from "./fleet-limits.ts";
 import { type ForecastInputs, forecastLimit, forecastMoves, rejectedWithoutOne } from "./limit-forecast.ts";
 
 /** Returns the calculation of the limit with its numbers, or why the upper bound applies instead. */
@@ -19,6 +19,18 @@ export function explainLimit(inputs: ForecastInputs): string {
   if (limit === needed.limit) return calculation;
   if (limit === upper && limit < needed.limit) return `${calculation}, lowered to the upper bound`;
   return `${calculation}, raised to the ${limit === lower ? "lower" : "upper"} bound`;
+}
+
+/** Returns the bounds, and names each ready replica that uses others, for example because its file was not edited. */
+export function explainBounds(inputs: ForecastInputs, typhas: FleetLimits["typhas"]): string {
+  const exceptions = typhas.flatMap(({ name, report }) => {
+    if (!report?.status.ready) return [];
+    const { lower, upper } = boundsOf(report.status);
+    return lower === inputs.lower && upper === inputs.upper ? [] : `${lower} to ${upper} on ${name}`;
+  });
+  const bounds = `${inputs.lower} to ${inputs.upper}`;
+  if (exceptions.length === 0) return `${bounds}; only the upper bound rejects clients`;
+  return `${bounds}, but ${formatList(exceptions)}; the other numbers assume that all replicas use ${bounds}`;
 }
 
 /** Returns which rule is moving clients between the replicas, or why none is. */
