@@ -167,8 +167,9 @@ test("demo moves the agents when a Typha stops, reports the effect of an edit, a
   await waitFor("both Typhas report a healthy fleet", async () => {
     assert.partialDeepStrictEqual(await fleet(), { healthy: true, problems: [], agents: { connected: 2 } });
     assert.deepEqual((await fleet()).typhas.map(({ name }) => name).sort(), ["typha-1", "typha-2"]);
+    // Two agents and the demo's two observers: 1 + floor(1.2 * 4 / (2 - 1)).
     for (const { report } of (await fleet()).typhas)
-      assert.partialDeepStrictEqual(report, { limit: 400, status: { balance: { typhas: 2 } } });
+      assert.partialDeepStrictEqual(report, { limit: 5, status: { balance: { typhas: 2 } } });
   });
   for (const [line, expected] of [
     ["1", /typha-1 is stopped; typha-2 serves elm, oak/],

@@ -55,8 +55,8 @@ test("the fleet page of either Typha shows both, with their limits, latency and 
   for (const typha of [0, 1]) {
     await openPage("#/fleet", typha);
     await waitForText(page, /Healthy[\s\S]*Ready Typhas\s+2 of 2\s+Connected agents\s+2 of 2/);
-    await waitForText(page, /typha-1[^a-z]+ready\s+1\s+400[\s\S]*typha-2[^a-z]+ready\s+1\s+400/);
-    assert.match(await text(), /Limit changes and shed connections\s+limit .*400/);
+    await waitForText(page, /typha-1[^a-z]+ready\s+1\s+3\b[\s\S]*typha-2[^a-z]+ready\s+1\s+3\b/);
+    assert.match(await text(), /Limit changes\s+Limit changed from 10000 to 3 /);
   }
   await waitForColor(0, "--series-0");
   fixture.write("change", [{ apiVersion: "v1", kind: "Namespace", metadata: { name: "change" } }]);
@@ -110,7 +110,7 @@ test("a pending change of several policies is one item, and the fleet is then no
 test("number keys switch pages unless an input has focus", { skip }, async () => {
   await openPage("#/policies");
   await page.keyboard.press("5");
-  await page.waitForSelector("[name=typhas]");
+  await page.waitForSelector("[aria-label=Clients]");
   await page.keyboard.press("/");
   await page.keyboard.press("3");
   assert.equal(await page.evaluate("location.hash"), "#/fleet");
@@ -179,7 +179,7 @@ test("the fleet page explains the limit, what moves clients, and whether a repli
   await openPage("#/fleet");
   await waitForText(
     page,
-    /per Typha: the upper bound, because[\s\S]*Moving: nothing[\s\S]*Failover: .*the loss of a replica/,
+    /per Typha: .*1 \+ floor\(1\.2 \* 2 nodes \/ \(2 replicas - 1\)\)[\s\S]*Moving: nothing[\s\S]*Failover: survives the loss of a replica/,
   );
 });
 

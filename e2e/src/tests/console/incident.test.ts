@@ -154,7 +154,8 @@ function defineTests(): void {
     assert.deepEqual(await read(".edge.denied", "dataset.id"), ["store/checkout store/payment denied"]);
     assert.deepEqual(await read("[aria-label=Fixed] a"), ["backup → postgresql"]);
     const [start = ""] = await read(`${current} time`, "dateTime");
-    assert.ok(rolloutMs <= Date.parse(start) && Date.parse(start) <= recordedMs, `${start} is not the rollout's time`);
+    const startMs = Date.parse(start);
+    assert.ok(rolloutMs <= startMs && startMs <= recordedMs, `${startMs} is not from ${rolloutMs} to ${recordedMs}`);
     assert.match(String(await read(current)), /Since [\s\S]*Today's policy still denies it/);
     const changes = await read(`${current} .change`);
     assert.equal(changes.length, 1, String(changes));

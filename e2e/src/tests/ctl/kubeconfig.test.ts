@@ -83,9 +83,10 @@ describe("bulrushctl with only a kubeconfig", { skip: skipWithoutKube() }, () =>
     });
     const { code, out } = await run("status");
     assert.equal(code, 1);
-    assert.match(out, /No Typha is running in namespace netpol: pod in-netpol is not ready/);
-    assert.match(out, /warning: ManagerNotReady: .*it has no pod/);
-    assert.match(out, /error: ManagerDown: /);
+    assert.match(out, /\(namespace netpol\)\nNo Typha is ready[^]*Typha pod in-netpol is not ready/);
+    const wide = (await run("status", "-o", "wide")).out;
+    assert.match(wide, /warning: ManagerNotReady: .*it has no pod/);
+    assert.match(wide, /error: ManagerDown: /);
   });
 
   test("takes neither a mirror pod nor another account's pod for Typha or the manager", async () => {
@@ -110,7 +111,7 @@ describe("bulrushctl with only a kubeconfig", { skip: skipWithoutKube() }, () =>
     await server.admin.create({ apiVersion: "v1", kind: "PersistentVolumeClaim", metadata, spec });
     assert.match(
       (await run("status")).out,
-      /warning: ManagerVolumePending: .*\n +Remedy: .*manager.storage.type=ephemeral/,
+      /error: ManagerVolumePending: .*\n +Remedy: .*manager.storage.type=ephemeral/,
     );
   });
 });

@@ -18,6 +18,7 @@ import { Daemon } from "../../harness/kube/daemon.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { helmBinary, kubectlBinary, kubernetesDirectory } from "../../harness/real-cluster/tools.ts";
+import { readStep } from "../../harness/shell-blocks.ts";
 import { CHART, dataOf, DEPLOY, find, HELM_VERSIONS, parseObjects, render, VALUES_FILES, VARIANTS } from "./chart.ts";
 import { runHook } from "./run-hook.ts";
 
@@ -185,7 +186,8 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
     const eviction = { apiVersion: "policy/v1", kind: "Eviction", metadata: { name: typhas.get("n3") } };
     const path = `/api/v1/namespaces/kube-system/pods/${typhas.get("n3")}/eviction`;
     assert.equal((await kube.admin.request("POST", path, eviction)).status, 429);
-    await drain("n3", "--disable-eviction");
+    const [bypass = assert.fail()] = readStep("drain-last-node");
+    await drain("n3", ...(bypass.script.match(/--\S+/g) ?? []));
     await scheduled("calico-typha", 0, 1);
     assert.equal(await replicas(), 1);
   });

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
 import { execa } from "execa";
-import { EARLIER } from "../../harness/earlier-release.ts";
+import { earlierBundle, EARLIER } from "../../harness/earlier-release.ts";
 import { kubeBinaries, skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
@@ -176,7 +176,8 @@ for (const { name: platform, apiServer, binary } of PLATFORMS)
         QUICK,
         "--set=skipPreflight=true",
       ];
-      await helm(...args);
+      const earlierCtl = join(await earlierBundle(), "bin/bulrushctl");
+      await withHooks(kube, run(binary, ...args), earlierCtl);
       if (owner !== "hook") {
         const annotations = { "meta.helm.sh/release-name": "bulrush", "meta.helm.sh/release-namespace": namespace };
         await kube.admin.patch(CLAIM, {

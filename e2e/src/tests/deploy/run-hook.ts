@@ -4,17 +4,20 @@ import { waitFor } from "@bulrush/testkit";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import type { KubeServer } from "../../harness/kube/kube-server.ts";
 import type { V1PolicyRule } from "@kubernetes/client-node";
+import { execa } from "execa";
 import { containerOf, envOf, find } from "./chart.ts";
 
 /**
  * Runs the bulrushctl command of the chart's hook `name` in this process, with the hook's arguments, environment and
- * RBAC. `overrides` are appended to the arguments. The output includes standard error.
+ * RBAC. `overrides` are appended to the arguments. The output includes standard error. If `program` is set, that
+ * bulrushctl runs instead, because another release's chart grants only what its own hook needs.
  */
 export async function runHook(
   kube: KubeServer,
   objects: readonly KubeObject[],
   name: string,
   overrides: readonly string[] = [],
+  program?: string,
 ): Promise<{ code: number; output: string }> {
   const rbac = objects.filter(({ kind, metadata }) => metadata.name === name && /Role|ServiceAccount/.test(kind));
   const { namespace = "" } = find(objects, "ServiceAccount", name).metadata;
@@ -27,6 +30,11 @@ export async function runHook(
   const container = containerOf(objects, name);
   const token = await kube.admin.createToken(namespace, name);
   const env = { ...envOf(container), KUBECONFIG: kube.kubeconfigFor(name, token) };
+  const args = [...(container.args ?? []), ...overrides];
+  if (program !== undefined) {
+    const { exitCode = 1, all } = await execa(program, args, { env, all: true, reject: false, stdin: "ignore" });
+    return { code: exitCode, output: all };
+  }
   const written: string[] = [];
   const out: Output = {
     terminal: false,
@@ -34,15 +42,15 @@ export async function runHook(
     write: (text) => Promise.resolve(void written.push(text)),
     flush: () => Promise.resolve(),
   };
-  const code = await main([...(container.args ?? []), ...overrides], { out, err: out, env, stdin: Readable.from([]) });
+  const code = await main(args, { out, err: out, env, stdin: Readable.from([]) });
   return { code, output: written.join("") };
 }
 
 /**
  * Waits for Helm, and meanwhile runs the Jobs that it creates, in place of a kubelet. A command that fails makes its Job
- * fail, and this function then rejects with its output.
+ * fail, and this function then rejects with its output. For `program`, see {@link runHook}.
  */
-export async function withHooks(kube: KubeServer, helm: Promise<unknown>): Promise<void> {
+export async function withHooks(kube: KubeServer, helm: Promise<unknown>, program?: string): Promise<void> {
   let isDone = false;
   const outcome = Promise.allSettled([helm.finally(() => (isDone = true))]);
   const seen = new Set<unknown>();
@@ -62,7 +70,7 @@ export async function withHooks(kube: KubeServer, helm: Promise<unknown>): Promi
     seen.add(job.metadata["uid"]);
     const { name = "", namespace = "" } = job.metadata;
     const account = { apiVersion: "v1", kind: "ServiceAccount", metadata: { name, namespace } };
-    const { code, output } = await runHook(kube, [account, { ...job, kind: "Job" }], name);
+    const { code, output } = await runHook(kube, [account, { ...job, kind: "Job" }], name, [], program);
     if (code !== 0) failure = output;
     const now = new Date().toISOString();
     const types = code === 0 ? successConditions : ["FailureTarget", "Failed"];
