@@ -134,8 +134,8 @@ function defineTests(): void {
 
     await runStage(session, installed, "backup → postgresql");
     const repaired = { ...installed, databaseClients: ["checkout", "backup"] };
+    const repairMs = Date.now();
     await runStage(session, repaired);
-    const rolloutMs = Date.now();
     await runStage(session, { ...repaired, isRolledOut: true }, "checkout → payment");
     const recordedMs = Date.now();
 
@@ -155,7 +155,8 @@ function defineTests(): void {
     assert.deepEqual(await read("[aria-label=Fixed] a"), ["backup → postgresql"]);
     const [start = ""] = await read(`${current} time`, "dateTime");
     const startMs = Date.parse(start);
-    assert.ok(rolloutMs <= startMs && startMs <= recordedMs, `${startMs} is not from ${rolloutMs} to ${recordedMs}`);
+    // A flow starts at the agent's previous poll, which can precede the rollout, but not the repaired stage's calls.
+    assert.ok(repairMs <= startMs && startMs <= recordedMs, `${startMs} is not from ${repairMs} to ${recordedMs}`);
     assert.match(String(await read(current)), /Since [\s\S]*Today's policy still denies it/);
     const changes = await read(`${current} .change`);
     assert.equal(changes.length, 1, String(changes));
