@@ -84,7 +84,7 @@ describe("bulrushctl with only a kubeconfig", { skip: skipWithoutKube() }, () =>
     const { code, out } = await run("status");
     assert.equal(code, 1);
     assert.match(out, /\(namespace netpol\)\nNo Typha is ready[^]*Typha pod in-netpol is not ready/);
-    const wide = (await run("status", "-o", "wide")).out;
+    const wide = (await run("status -o wide")).out;
     assert.match(wide, /warning: ManagerNotReady: .*it has no pod/);
     assert.match(wide, /error: ManagerDown: /);
   });

@@ -51,7 +51,7 @@ for (const { name: platform, apiServer, binary } of PLATFORMS)
     before(async () => {
       // Nothing here would remove a claim's finalizer.
       const extraArgs = ["--disable-admission-plugins=StorageObjectInUseProtection"];
-      kube = await KubeServer.start({ program: await apiServer(), extraArgs });
+      kube = await KubeServer.start({ program: await apiServer(), extraArgs, hasSelfSignedCa: true });
       await addNode("first");
       await addDefaultClass("standard");
     });
