@@ -121,7 +121,7 @@ function describeLeftOut(): string {
     [rest.filter((file) => !isUnit(file) && !needsVm(file)), "end-to-end", `npm run test:e2e${pattern}`],
     [rest.filter(needsVm), "virtual machine", "npm run test:vm"],
   ] as const;
-  // Whoever names another suite knows that it is a part.
+  // A user who selects another suite expects a partial run, and needs no list of the remaining files.
   const isListed = values.suite === "unit" || files.length === 0;
   return groups
     .filter(([members]) => isListed && members.length > 0)

@@ -274,28 +274,22 @@ test("createTypha() cuts its drain short once no other replica can take the clie
   }
 });
 
-for (const [name, replicas] of [
-  ["has no peers", {}],
-  ["has no peer that responds", { TYPHA_CONNECTIONREBALANCINGMODE: "peers", TYPHA_PEERS: "127.0.0.1:1" }],
-] as const) {
-  test(`createTypha() cuts its drain short outside Kubernetes if it ${name}`, async (t) => {
-    const clock = new ManualClock(1_000_000);
-    const settings = {
-      ...replicas,
-      // The test must not reach any of these.
-      TYPHA_SHUTDOWNTIMEOUTSECS: "1000000",
-      TYPHA_SHUTDOWNCONNECTIONDROPINTERVALMAXSECS: "1000000",
-      TYPHA_SERVERPONGTIMEOUTSECS: "1000000",
-    };
-    const { typha, port } = await start(t, { clock }, settings);
-    const client = dial(port, clientTls("client-cn"), testHello("node-1"));
-    await client.next("welcome");
-    const stopped = typha.stop();
-    await clock.advance(10_000);
-    await client.closed;
-    await stopped;
-  });
-}
+test("createTypha() cuts its drain short outside Kubernetes if it has no peers", async (t) => {
+  const clock = new ManualClock(1_000_000);
+  const settings = {
+    // The test must not reach any of these.
+    TYPHA_SHUTDOWNTIMEOUTSECS: "1000000",
+    TYPHA_SHUTDOWNCONNECTIONDROPINTERVALMAXSECS: "1000000",
+    TYPHA_SERVERPONGTIMEOUTSECS: "1000000",
+  };
+  const { typha, port } = await start(t, { clock }, settings);
+  const client = dial(port, clientTls("client-cn"), testHello("node-1"));
+  await client.next("welcome");
+  const stopped = typha.stop();
+  await clock.advance(10_000);
+  await client.closed;
+  await stopped;
+});
 
 interface SliceOptions {
   readonly port: number;

@@ -20,7 +20,7 @@ import { DatastoreConnection, type DatastoreOpeners } from "./pipeline/datastore
 import { registerKindMetrics } from "./pipeline/kind-metrics.ts";
 import { createPipelineMetrics } from "./pipeline/pipeline-metrics.ts";
 import { Pipeline } from "./pipeline/pipeline.ts";
-import { drainToReplicas } from "./rebalance/drain-to-replicas.ts";
+import { allPeersRefuse, drainToReplicas } from "./rebalance/drain-to-replicas.ts";
 import { type ServiceTransport, type TyphaService, typhaService } from "./rebalance/typha-service.ts";
 import { NodeCounter } from "./rebalance/node-counter.ts";
 import { balancerSettings, createTyphaBalancer } from "./rebalance/typha-balancer.ts";
@@ -107,7 +107,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
       // The Service should list at least this replica, so an empty list proves nothing.
       return replicas.length > 0 && replicas.every(({ state }) => state === "terminating");
     }
-    if (balancer !== undefined) return !balancer.view().peers.some(({ acceptsClients }) => acceptsClients);
+    if (balancer !== undefined) return allPeersRefuse(balancer.view());
     return config.Peers.length === 0 && deps.isInCluster !== true;
   }
 

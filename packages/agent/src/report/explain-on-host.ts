@@ -25,7 +25,7 @@ const PUBLISHED_PORT_NOTE =
 /** The verdict for a flow, or the reason why the flow cannot be evaluated. */
 export type HostExplanation = { readonly verdict: AgentVerdict } | { readonly problem: string };
 
-/** What the agent knows about its host. */
+/** The agent's state from which a verdict on this host is explained. */
 export interface ExplainedHost {
   readonly state: DataplaneState;
   readonly settings: DataplaneConfig;

@@ -6,7 +6,7 @@ import type { FlowBatch } from "./flow-record.ts";
 import type { Resolution } from "./resolution.ts";
 import type { DataplaneStatus, FromDataplane } from "./status.ts";
 
-/** What the agent tells the dataplane besides the calculation graph's messages. */
+/** The dataplane's inputs that come from the agent, and not from the calculation graph. */
 export interface DataplaneInputs {
   /**
    * Whether the agent may be missing changes of pods (initially false). While it may, the dataplane does not assign a new

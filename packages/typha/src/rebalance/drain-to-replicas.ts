@@ -3,6 +3,7 @@
  * none, and the replacement cannot start until this process has released the port. This module ends such a drain early.
  */
 import { type Clock, sleep } from "@bulrush/base";
+import type { BalanceView } from "@bulrush/proto/admin";
 import type { Logger } from "@bulrush/runtime";
 
 /** Long enough for the Service to list a replacement that is starting on another node. */
@@ -13,6 +14,12 @@ interface DrainOptions {
   readonly logger: Logger;
   /** Returns true only if it is known that no other replica can take clients. If it rejects, the drain continues. */
   readonly isAlone: (signal: AbortSignal) => Promise<boolean>;
+}
+
+/** Returns whether every peer has reported that it accepts no clients. A peer that does not respond may only be slow. */
+export function allPeersRefuse({ peers, problem }: Pick<BalanceView, "peers" | "problem">): boolean {
+  const isListKnown = problem === null;
+  return isListKnown && peers.every(({ streams, acceptsClients }) => streams !== null && !acceptsClients);
 }
 
 /** Resolves when `drained` does, or as soon as this replica is alone. */

@@ -31,7 +31,7 @@ import { TlsReloader } from "./tls-reloader.ts";
 import type { Transport } from "./transport.ts";
 import { createWebsocketUpgrader } from "./websocket-transport.ts";
 
-/** What a replica tells the other replicas. `compare` returns undefined for another process or an unknown syncer type. */
+/** The data that a replica serves to its peers. `compare` returns undefined for another process or an unknown syncer type. */
 export interface PeerViews {
   readonly state: () => PeerState;
   readonly compare: (request: ReplicaCompareRequest) => Promise<CompareResponse> | undefined;

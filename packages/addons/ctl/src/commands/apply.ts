@@ -69,9 +69,9 @@ export const apply: Command = withOutputFormat({
     const input = await readManifests(args, io, "apply", (loaded) => requireValid(loaded, io));
     const isDryRun = args.has("dry-run");
     const force = args.has("force-conflicts");
-    // Annotations have a resolution of one second.
     // Ask before the write, because the change may cut this command off from the API server.
     const rollbackNotice = confirmWithinMs !== undefined && !isDryRun ? await findRollbackNotice(args, io) : undefined;
+    // Annotations have a resolution of one second.
     const deadlineMs = confirmWithinMs && Math.ceil((Date.now() + confirmWithinMs) / 1000) * 1000;
     const unconfirmed = new Set<Resource>();
     const permanent = new Set<string>();

@@ -3,7 +3,7 @@ import type { ForecastInputs } from "./limit-forecast.ts";
 
 /** The connection limit and its inputs, as a running fleet reports them. */
 export interface FleetLimits extends Pick<FleetView, "typhas"> {
-  /** `connections` includes the rejected clients. If a replica does not respond, it is at least that of all nodes. */
+  /** `connections` includes the rejected clients. If a replica does not respond, every node counts as connected. */
   readonly inputs: ForecastInputs & { readonly connections: number };
   /** The replica whose settings the inputs have. */
   readonly status: StatusView;
