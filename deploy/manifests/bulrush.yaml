@@ -11,7 +11,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: calico-typha
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
 spec:
   # Typha removes a replica that no node can run, which would renew a budget of maxUnavailable after each eviction.
   minAvailable: 1
@@ -28,7 +28,7 @@ metadata:
     app.kubernetes.io/component: calico-typha
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: calico-typha
   name: bulrush-typha
   namespace: kube-system
@@ -41,7 +41,7 @@ metadata:
     app.kubernetes.io/component: bulrush-viewer
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: bulrush-viewer
   name: bulrush-viewer
   namespace: kube-system
@@ -58,7 +58,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: calico-typha
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
 data:
   connectionsPerNode: "0"
   dropIntervalSeconds: "1"
@@ -73,7 +73,7 @@ metadata:
     app.kubernetes.io/component: calico-typha
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: calico-typha
   name: bulrush-typha
 rules:
@@ -191,7 +191,7 @@ metadata:
     app.kubernetes.io/component: bulrush-viewer
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: bulrush-viewer
   name: bulrush-viewer
 rules:
@@ -207,7 +207,7 @@ metadata:
     app.kubernetes.io/component: calico-typha
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: calico-typha
   name: bulrush-typha
 roleRef:
@@ -227,7 +227,7 @@ metadata:
     app.kubernetes.io/component: bulrush-viewer
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: bulrush-viewer
   name: bulrush-viewer
 roleRef:
@@ -247,7 +247,7 @@ metadata:
     app.kubernetes.io/component: calico-typha
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: calico-typha
   name: bulrush-typha
   namespace: kube-system
@@ -269,7 +269,7 @@ metadata:
     app.kubernetes.io/component: calico-typha
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: calico-typha
   name: bulrush-typha
   namespace: kube-system
@@ -294,7 +294,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: calico-typha
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
 spec:
   selector:
     k8s-app: calico-typha
@@ -319,7 +319,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: calico-typha
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
   annotations:
     bulrush.io/replicas-omitted: "true"
 spec:
@@ -377,7 +377,7 @@ spec:
               k8s-app: calico-typha
       containers:
         - name: calico-typha
-          image: "bulrush-typha:0.2.0"
+          image: "bulrush-typha:0.3.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -521,7 +521,7 @@ metadata:
     app.kubernetes.io/component: bulrush-agent
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: bulrush-agent
   name: bulrush-agent
   namespace: kube-system
@@ -534,7 +534,7 @@ metadata:
     app.kubernetes.io/component: bulrush-agent
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: bulrush-agent
   name: bulrush-agent
   namespace: kube-system
@@ -551,7 +551,7 @@ metadata:
     app.kubernetes.io/component: bulrush-agent
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: bulrush-agent
   name: bulrush-agent
   namespace: kube-system
@@ -575,7 +575,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-agent
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
 spec:
   revisionHistoryLimit: 2
   selector:
@@ -614,7 +614,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: bulrush-agent
-          image: "bulrush-agent:0.2.0"
+          image: "bulrush-agent:0.3.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -759,7 +759,7 @@ metadata:
     app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: bulrush-manager
   name: bulrush-manager
   namespace: kube-system
@@ -772,7 +772,7 @@ metadata:
     app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: bulrush-manager
   name: bulrush-manager
 rules:
@@ -817,7 +817,7 @@ metadata:
     app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: bulrush-manager
   name: bulrush-manager
 roleRef:
@@ -837,7 +837,7 @@ metadata:
     app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: bulrush-manager
   name: bulrush-manager
   namespace: kube-system
@@ -867,7 +867,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-manager
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
 rules:
   - apiGroups: [""]
     resources: [services/proxy]
@@ -882,7 +882,7 @@ metadata:
     app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: bulrush-manager
   name: bulrush-manager
   namespace: kube-system
@@ -907,7 +907,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-manager
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
 spec:
   selector:
     k8s-app: bulrush-manager
@@ -926,7 +926,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-manager
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
   annotations:
     bulrush.io/storage: ephemeral
     bulrush.io/claim-owner: hook
@@ -984,7 +984,7 @@ spec:
           operator: Exists
       containers:
         - name: bulrush-manager
-          image: "bulrush-typha:0.2.0"
+          image: "bulrush-typha:0.3.0"
           command: [bulrush-manager]
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
@@ -1137,7 +1137,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-users
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [crd.projectcalico.org, projectcalico.org]
@@ -1156,7 +1156,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-users
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
 rules:
   - apiGroups: [crd.projectcalico.org, projectcalico.org]
     resources: [networkpolicies, stagednetworkpolicies, stagedkubernetesnetworkpolicies]

@@ -8,7 +8,7 @@ metadata:
     app.kubernetes.io/component: bulrush-cleanup
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: bulrush-cleanup
   name: bulrush-cleanup
   namespace: kube-system
@@ -21,7 +21,7 @@ metadata:
     app.kubernetes.io/component: bulrush-node-cleanup
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: bulrush-node-cleanup
   name: bulrush-node-cleanup
   namespace: kube-system
@@ -37,7 +37,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-cleanup
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
 data:
   daemonset.yaml: |
     apiVersion: apps/v1
@@ -89,7 +89,7 @@ data:
           initContainers:
             - name: cleanup
               command: [bulrush-agent, cleanup]
-              image: "bulrush-agent:0.2.0"
+              image: "bulrush-agent:0.3.0"
               imagePullPolicy: IfNotPresent
               terminationMessagePolicy: FallbackToLogsOnError
               securityContext:
@@ -146,7 +146,7 @@ data:
           containers:
             - name: done
               command: [sleep, infinity]
-              image: "bulrush-agent:0.2.0"
+              image: "bulrush-agent:0.3.0"
               imagePullPolicy: IfNotPresent
               terminationMessagePolicy: FallbackToLogsOnError
               securityContext:
@@ -190,7 +190,7 @@ metadata:
     app.kubernetes.io/component: bulrush-cleanup
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: bulrush-cleanup
   name: bulrush-cleanup
 rules:
@@ -206,7 +206,7 @@ metadata:
     app.kubernetes.io/component: bulrush-cleanup
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: bulrush-cleanup
   name: bulrush-cleanup
 roleRef:
@@ -226,7 +226,7 @@ metadata:
     app.kubernetes.io/component: bulrush-cleanup
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: bulrush-cleanup
   name: bulrush-cleanup
   namespace: kube-system
@@ -256,7 +256,7 @@ metadata:
     app.kubernetes.io/component: bulrush-cleanup
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     k8s-app: bulrush-cleanup
   name: bulrush-cleanup
   namespace: kube-system
@@ -280,7 +280,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-cleanup
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
 spec:
   backoffLimit: 0
   # Ends the Job even if its pod never starts, as after an install with a wrong image.
@@ -333,7 +333,7 @@ spec:
           operator: Exists
       containers:
         - name: bulrushctl
-          image: "bulrush-typha:0.2.0"
+          image: "bulrush-typha:0.3.0"
           command: [bulrushctl]
           args: ["cleanup-nodes","-f","/etc/bulrush/daemonset.yaml","--owner-job","bulrush-cleanup","--timeout","180"]
           imagePullPolicy: IfNotPresent
