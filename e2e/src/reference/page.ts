@@ -20,7 +20,7 @@ export function assertPage(name: string, { source, blocks }: Page, command: stri
 export const read = (path: string): string => readFileSync(join(REPOSITORY, path), "utf8");
 
 /** Returns the source files of the shipped programs, relative to the repository. */
-export function shippedFiles(): string[] {
+function shippedFiles(): string[] {
   const files = globSync("{proto,packages/{,lib/,addons/}*}/{src,bin}/**/*.ts", { cwd: REPOSITORY });
   return files.filter((file) => !/\.test\.|\/test(?:ing|kit)\//.test(file));
 }

@@ -3,7 +3,6 @@ import { test } from "node:test";
 import { FELIX_TABLE } from "@bulrush/config";
 import { MANAGER_TABLE } from "@bulrush/manager/testing";
 import { TYPHA_TABLE } from "@bulrush/typha/testing";
-import { boundsPage } from "../reference/bounds.ts";
 import { alertsPage, helmValuesPage } from "../reference/chart.ts";
 import { commandsPage } from "../reference/commands.ts";
 import { kernelRequirementsPage } from "../reference/kernel-requirements.ts";
@@ -17,7 +16,6 @@ const PAGES = {
   "manager-settings": () => settingsPage("Manager", "MANAGER_", MANAGER_TABLE),
   "helm-values": helmValuesPage,
   commands: commandsPage,
-  bounds: boundsPage,
   alerts: alertsPage,
   "kernel-requirements": kernelRequirementsPage,
   "problem-codes": problemCodesPage,

@@ -14,11 +14,12 @@ import { supportPage } from "../scenarios/neighbors/support-page.ts";
 import { SCENARIOS } from "../scenarios/registry.ts";
 
 /** The programs themselves supply the names on these pages, so only the links need a check. */
-const PROGRAM_OUTPUT = ["docs/reference/bounds.md", "docs/reference/commands.md", "docs/reference/metrics.md"];
+const PROGRAM_OUTPUT = ["docs/reference/commands.md", "docs/reference/metrics.md"];
 const PAGES = [
   ...globSync("docs/**/*.md", { cwd: REPOSITORY, exclude: PROGRAM_OUTPUT }),
   "deploy/README.md",
   "deploy/helm/bulrush/README.md",
+  "proto/wire-fields.md",
   "README.md",
   "DESIGN.md",
   "CHANGELOG.md",

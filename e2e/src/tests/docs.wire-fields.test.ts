@@ -1,4 +1,4 @@
-/** Checks that the design describes exactly the fields that are on the wire, each by its full path. */
+/** Checks that wire-fields.md describes exactly the fields that are on the wire, each by its full path. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type KV, type Lifetime, PROTOCOL_VERSION } from "@bulrush/proto";
@@ -47,7 +47,7 @@ function codeSpans(text: string): string[] {
 
 /** Returns the paths that have a description. A line "Fields of `a` and `b`:" names the parents of the next table. */
 function documentedFields(): string[] {
-  const page = read("docs/design/wire-fields.md");
+  const page = read("proto/wire-fields.md");
   const paths: string[] = [];
   for (const [, parents = "", table = ""] of page.matchAll(/^Fields of (.*):\n\n((?:\|.*\n)+)/gm)) {
     const describedRows = [...table.matchAll(/^\| ([^|]+) \| [^|\s]/gm)];
@@ -57,7 +57,7 @@ function documentedFields(): string[] {
   return paths;
 }
 
-test("the design describes every field of the sync protocol and the flow upload, and no other", () => {
+test("wire-fields.md describes every field of the sync protocol and the flow upload, and no other", () => {
   const onWire = new Set([
     ...messageFields(),
     ...typeFields<KV>("kv", { path: true, value: true, revision: true, updateType: true, lifetime: true }),
