@@ -1,6 +1,7 @@
-/** The state that an operator has built up before an upgrade: a flow record and a tuned connection limit. */
+/** The state that an operator has built up before an upgrade: a flow record and a tuned upper bound of the connection limit. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import type { FleetView } from "@bulrush/proto/admin";
 import { type FlowRecord, peerName, type RecordedFlow } from "@bulrush/proto/flows";
 import { waitFor } from "@bulrush/testkit";
 import { earlierBundle } from "../../harness/earlier-release.ts";
@@ -12,8 +13,10 @@ import { quote } from "../../harness/real-cluster/sandbox.ts";
 import { bulrushctl } from "../mistakes/clients.ts";
 import { expectChangesToApply } from "./changes.ts";
 
-/** Both bounds, so that it is the limit of any number of replicas. */
-const LIMIT = 123;
+/** The upper bound that the operator sets before the upgrade. The chart's default is 10,000. */
+const TUNED_UPPER = 500;
+/** The chart's default lower bound in each release. The operator leaves it alone, so it follows the release. */
+const DEFAULT_LOWER = { earlier: 400, current: 1 };
 
 /** Runs the earlier release's bulrushctl, which must also work with the next release. */
 async function earlierCtl({ controlPlane }: Cluster, args: string): Promise<string> {
@@ -21,22 +24,33 @@ async function earlierCtl({ controlPlane }: Cluster, args: string): Promise<stri
   return controlPlane.shell(`${USE_CTL}; ${quote(program)} ${args}`);
 }
 
+/** Sets the upper bound with the earlier release's bulrushctl, on a cluster that runs that release. */
 export async function tuneLimit(cluster: Cluster): Promise<void> {
-  await earlierCtl(cluster, `limits set --lower ${LIMIT} --upper ${LIMIT}`);
-  await expectTunedLimit(cluster);
+  await earlierCtl(cluster, `limits set --upper ${TUNED_UPPER}`);
+  await expectTunedLimit(cluster, "earlier");
 }
 
-/** Waits until every Typha replica has the tuned limit, according to the bulrushctl of each release. */
-export async function expectTunedLimit(cluster: Cluster): Promise<void> {
+/**
+ * Waits until every Typha replica has the tuned upper bound and the lower bound of the `installed` release, according to
+ * the bulrushctl of each release.
+ */
+export async function expectTunedLimit(cluster: Cluster, installed: keyof typeof DEFAULT_LOWER): Promise<void> {
+  const expected = { lower: DEFAULT_LOWER[installed], upper: TUNED_UPPER, tuned: ["upper"] };
   const check = async (): Promise<void> => {
-    const { stdout: current } = await bulrushctl(cluster, "status");
-    const earlier = await earlierCtl(cluster, "status");
-    for (const status of [current, earlier]) {
-      const limits = Array.from(status.matchAll(/^\S+ +ready +\d+ +(\d+) /gm), ([, limit]) => Number(limit));
-      assert.deepEqual(new Set(limits), new Set([LIMIT]), status);
+    const { stdout: current } = await bulrushctl(cluster, "status -o json");
+    const earlier = await earlierCtl(cluster, "status -o json");
+    for (const output of [current, earlier]) {
+      const { typhas } = JSON.parse(output) as FleetView;
+      assert(typhas.length > 0, output);
+      for (const { report } of typhas) {
+        assert(report, output);
+        const { limits, connections } = report.status;
+        // `connections.limit` is the bound at which the server rejects clients, so the setting must also be in effect.
+        assert.deepEqual({ lower: limits.settings.lower, upper: connections.limit, tuned: limits.tuned }, expected);
+      }
     }
   };
-  await waitFor("the tuned limit", check, CLUSTER_WAIT);
+  await waitFor("the tuned upper bound", check, CLUSTER_WAIT);
 }
 
 /** Makes allowed and denied connections between pods that are then deleted, and returns the record. */

@@ -4,7 +4,7 @@
  *
  * It then installs the earlier release (see build.ts), which needs the Git history, and follows the upgrade guide there
  * and back. Typha or the agents are held back until policy changes have taken effect in the mixed state. Throughout, no
- * allowed connection may lose a SYN and no denied one may open. The flow record and a tuned connection limit must survive.
+ * allowed connection may lose a SYN and no denied one may open. The flow record and a tuned upper bound must survive.
  */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
