@@ -22,6 +22,7 @@ const PAGES = [
   "proto/wire-fields.md",
   "README.md",
   "DESIGN.md",
+  "SECURITY.md",
   "CHANGELOG.md",
 ].sort();
 const readText = (page: string): string => readFileSync(join(REPOSITORY, page), "utf8");
