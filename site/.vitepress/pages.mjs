@@ -27,10 +27,10 @@ export function stagePages() {
   return directory;
 }
 
-/** Returns a group for each section of the home page, with the pages that the section links to. */
+/** Returns a group for each section of the table of contents, with the pages that the section links to. */
 export function readSidebar() {
-  const [, ...sections] = readFileSync(join(ROOT, "docs/README.md"), "utf8").split(/^## /m);
-  return sections.map((section, index) => ({
+  const [, ...sections] = readFileSync(join(ROOT, "docs/contents.md"), "utf8").split(/^## /m);
+  const groups = sections.map((section, index) => ({
     text: section.split("\n")[0],
     collapsed: index > 0,
     items: [...section.matchAll(/\[(.+?)\]\((.+?)\)/g)].flatMap(([, text, path]) => {
@@ -38,6 +38,7 @@ export function readSidebar() {
       return page === undefined ? [] : { text, link: `/${page}` };
     }),
   }));
+  return [...groups, { text: "All pages", link: "/contents.md" }];
 }
 
 const links = [];

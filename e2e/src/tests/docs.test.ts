@@ -50,9 +50,9 @@ test("the support table of other software equals the setups of the neighbors sce
 });
 
 test("the index links to every page", () => {
-  const index = readText("docs/README.md");
+  const index = readText("docs/contents.md");
   for (const page of globSync("**/*.md", { cwd: join(REPOSITORY, "docs") }))
-    assert.ok(page === "README.md" || index.includes(`](${page})`), page);
+    assert.ok(page === "contents.md" || index.includes(`](${page})`), page);
 });
 
 test("each common search term appears in a heading", () => {
@@ -105,12 +105,15 @@ test("each file that the tour links to declares the function or class that the l
 
 test("documentation paths in alerts, manifests and source code resolve", () => {
   const files = globSync(["deploy/**/*.{yaml,tpl,txt}", "packages/{,lib/,addons/}*/src/**/*.ts"], { cwd: REPOSITORY });
-  const references = findMatches(/\b(docs\/[\w/-]+\.md(?:#[\w-]+)?)/g, files);
-  assert.ok(references.length > 20);
-  for (const [file, reference] of references) {
+  const paths = findMatches(/\bdocs\/([\w/-]+\.md(?:#[\w-]+)?)/g, files);
+  const programLinks = findMatches(/\bdocsLink\(\s*"([^"]+)"/g, files);
+  const chartLinks = findMatches(/"bulrush\.docsLink" \(list \S+ "([^"]+)"/g, files);
+  assert.ok(paths.length > 20 && programLinks.length > 20 && chartLinks.length > 5);
+  for (const [file, reference] of [...paths, ...programLinks, ...chartLinks]) {
     const [path = "", anchor] = reference.split("#");
-    assert.ok(existsSync(join(REPOSITORY, path)), `${file}: ${reference}`);
-    if (anchor !== undefined) assert.ok(readAnchors(join(REPOSITORY, path)).has(anchor), `${file}: ${reference}`);
+    const page = join(REPOSITORY, "docs", path);
+    assert.ok(existsSync(page), `${file}: ${reference}`);
+    if (anchor !== undefined) assert.ok(readAnchors(page).has(anchor), `${file}: ${reference}`);
   }
 });
 

@@ -61,12 +61,13 @@ describe("the documentation site", { skip: skipWithoutBrowser() }, () => {
       unknown[]
     >;
 
-  test("the sidebar lists every page in five groups, and navigates on a phone", async () => {
+  test("the sidebar lists every page in six groups, and navigates on a phone", async () => {
     await open("", PHONE);
     assert.deepEqual(await propertyOf(".VPSidebar h2", "textContent"), [
+      "Try",
       "Install",
-      "Write policy",
       "Operate",
+      "Write policy",
       "Reference",
       "Design",
     ]);
@@ -75,14 +76,14 @@ describe("the documentation site", { skip: skipWithoutBrowser() }, () => {
       new Set(FILES.map((file) => home + pathOf(file))),
     );
     await page.locator(".VPLocalNav .menu").click();
-    await page.locator(".VPSidebar a[href$='what-changes.html']").click();
-    await waitForText(page, /^What changes when you install/);
+    await page.locator(".VPSidebar a[href$='local-demo.html']").click();
+    await waitForText(page, /npm start/);
   });
 
   test("links lead to headings of other pages, and to the repository for other files", async () => {
-    await open("reference/alerts.html");
-    await page.locator("main a[href$='runbooks.html#typhadown']").click();
-    await waitForText(page, /^Alert runbooks[^]*TyphaDown/);
+    await open("how-to/bgp.html");
+    await page.locator("main a[href$='troubleshooting.html#bgpsessiondown']").click();
+    await waitForText(page, /^Troubleshooting[^]*BGPSessionDown/);
     await open("reference/helm-values.html");
     assert.ok(
       (await propertyOf("main a", "href")).includes("https://git.example.com/a/b/blob/c/deploy/helm/bulrush/README.md"),
