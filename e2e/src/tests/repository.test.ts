@@ -26,7 +26,7 @@ async function actionlint(files: readonly string[], input = ""): Promise<void> {
 test("the workflows pass actionlint, and their scripts pass shellcheck", async () => {
   assert.ok(WORKFLOWS.length > 0);
   await actionlint(WORKFLOWS);
-  await run`${await shellcheck()} .ci/run .ci/as-user ${find(".github/**/*.sh", "scripts/release/*.sh")}`;
+  await run`${await shellcheck()} .ci/run .ci/as-user ${find(".github/**/*.sh", "scripts/release/*.sh", "deploy/examples/*.sh")}`;
   // actionlint silently skips shellcheck if it cannot start it.
   await assert.rejects(
     actionlint(["-"], read(".github/workflows/ci.yaml").replace("run: .ci/run", "run: ls $A")),

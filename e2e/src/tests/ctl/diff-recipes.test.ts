@@ -15,6 +15,7 @@ const flux = () => condaPackage("flux", "2.8.8");
 const argocd = () => condaPackage("argocd-cli", "3.4.3");
 const grpcurl = () => condaPackage("grpcurl", "1.9.3");
 const yq = () => condaPackage("go-yq", "4.53.2");
+const examples = (): Promise<string> => Promise.resolve(join(REPOSITORY, "deploy/examples"));
 
 /** Returns the action's inputs from the first YAML block below a heading of the guide. */
 function recipe(heading: string): Record<string, string> {
@@ -104,13 +105,13 @@ const CASES: readonly Case[] = [
   [
     "Argo CD",
     "an Application's Helm values",
-    [argocd, grpcurl, yq, helm],
+    [examples, argocd, grpcurl, yq, helm],
     (port) => ({ ...CHART, ...application({ path: "./charts/shop/", helm: { valuesObject: { port } } }) }),
   ],
   [
     "Argo CD",
     "a file that overrides an Application's Kustomize options",
-    [argocd, grpcurl, yq, kustomize],
+    [examples, argocd, grpcurl, yq, kustomize],
     (port) => ({
       ...BASE,
       ...application({ path: "apps/shop/base", kustomize: { patches: patches(2) } }),
