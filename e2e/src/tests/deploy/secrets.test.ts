@@ -124,7 +124,7 @@ describe("generated certificates", { skip: skipWithoutKube() }, () => {
       t.after(uninstall);
       const first = await upgrade(...(await certificateValues()));
       assert.deepEqual(await upgrade("--reset-values"), first);
-      // Helm 3 cannot take over an existing object in a rollback, so the chart's README says to delete these first.
+      // Helm 3 cannot take over an existing object in a rollback, so the upgrade guide says to delete these first.
       if (version === "Helm 3")
         await kubectl("delete", "secret/typha-certs", "secret/node-certs", "configmap/typha-ca");
       await helm("rollback", RELEASE, "1");
