@@ -108,7 +108,7 @@ for (const [line, message, cluster] of REFUSED)
 
 test("prints the README's install command", () => {
   const { install } = planFor("--registry=registry.example.com/bulrush --platforms=linux/amd64 --tag=TAG", "docker");
-  assert.ok(readFileSync(join(ROOT, "README.md"), "utf8").includes(`\n${install}\n`));
+  assert.ok(readFileSync(join(ROOT, "README.md"), "utf8").includes(`\n   ${install}\n`));
 });
 
 test("runs without node_modules, skips a stopped Docker, and prints no install command after a failure", async () => {

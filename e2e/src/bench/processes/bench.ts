@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { availableParallelism, cpus, release, totalmem } from "node:os";
 import { join } from "node:path";
+import { programVersion } from "@bulrush/base/version";
 import type { BenchRow } from "@bulrush/testkit/bench";
 import { execa } from "execa";
 import { buildBundle } from "../../harness/bundle.ts";
@@ -16,7 +17,7 @@ import { type Bench, type BenchOptions, DATABASES, PRESSURE_CASES } from "../row
 import type { MixName } from "./mixes.ts";
 import type { SizeName } from "./workload.ts";
 
-/** Returns a run's first row. Its `case` records when, where and on which commits the run took place. */
+/** Returns a run's first row. Its `case` records when, where and on which version and commits the run took place. */
 async function machineRow(bench: string, { quick }: BenchOptions): Promise<BenchRow> {
   const commit = await execa({ cwd: REPOSITORY, reject: false })`git rev-parse --short HEAD`;
   const hasCalico = bench === "processes" && Boolean(process.env["BULRUSH_CALICO_BIN"]);
@@ -27,6 +28,7 @@ async function machineRow(bench: string, { quick }: BenchOptions): Promise<Bench
     memoryGiB: Math.round(totalmem() / 2 ** 30),
     kernel: release(),
     node: process.versions.node,
+    version: programVersion(),
     bulrush: commit.stdout || "unknown",
     ...(bench === "processes" && { earlier: EARLIER.version }),
     // Calico's binaries do not know their commit unless the linker sets it.

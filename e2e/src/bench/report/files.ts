@@ -1,27 +1,57 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { must } from "@bulrush/base";
 import type { BenchRow } from "@bulrush/testkit/bench";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { comparisonTable } from "./comparison.ts";
 import { fillBlocks } from "./markdown.ts";
 import { ratioPlot, scalePlot, totalsPlot } from "./plots.ts";
-import { formatNumber, readResults, type Results, RESULTS_DIRECTORY } from "./results.ts";
-import { pairTable, pivotTable } from "./tables.ts";
+import { calicoTable, startupSentence } from "./readme.ts";
+import { formatNumber, readResults, type Results, RESULTS_DIRECTORY, rowsOf } from "./results.ts";
+import { busyClusterTable, missedTargetsTable, ordinaryClusterTable, requestTable } from "./summary.ts";
+import { DATABASE_NAMES, missesTarget, pairTable, pivotTable } from "./tables.ts";
 import { totalsTable } from "./totals.ts";
 
+/**
+ * The metrics that serve to check or explain a run. They stay in the stored results, and the page shows one only if it
+ * misses its target or loses to Calico.
+ */
+const DIAGNOSTIC_METRICS: readonly RegExp[] = [
+  /conntrack|quick reuse|, against |nftables read-back|no-op event|events in scope|for each other replica/,
+  /^manager (CPU per|CPU for a|idle CPU|start CPU|peak RSS)|updates sent for status reports|private memory$/,
+  /latency samples|events written|API server and etcd CPU|peak RSS at start|become wide|data sent/,
+  /^(agent exits|failed readiness probes|connections)$/,
+  /RSS when idle|RSS with policy changes|RSS, increase/,
+];
+
+function isPublished(row: BenchRow): boolean {
+  const losesToCalico = row.reference !== undefined && row.value > row.reference;
+  const isDiagnostic = DIAGNOSTIC_METRICS.some((pattern) => pattern.test(row.metric));
+  return !isDiagnostic || losesToCalico || missesTarget(row);
+}
+
+function onlyPublished({ machine, sizes }: Results): Results {
+  return { machine, sizes: sizes.map(({ size, rows }) => ({ size, rows: rows.filter(isPublished) })) };
+}
+
+/** Describes when and on which version a benchmark ran. */
+function describeDate({ machine }: Results): string {
+  const version = must(machine.case["version"], `the version in ${machine.bench}.jsonl`);
+  return `Measured on ${machine.case["date"]} with Bulrush ${version}`;
+}
+
 /** Describes when, where and on which commits a benchmark ran. */
-function describeRun({ machine: { case: run, value: cores } }: Results): string {
+function describeRun(results: Results): string {
+  const { case: run, value: cores } = results.machine;
   const calico = run["calico"] === undefined ? "" : ` and Calico \`${run["calico"]}\``;
   return [
     ...(run["form"] === "quick"
       ? ["**These results are from a `--quick` run, which uses only the small cluster.**"]
       : []),
-    `Measured on ${run["date"]} with Bulrush \`${run["bulrush"]}\`${calico}, on ${cores} cores (${run["cpu"]}) with ${run["memoryGiB"]} GiB of memory,`,
+    `${describeDate(results)} (\`${run["bulrush"]}\`)${calico}, on ${cores} cores (${run["cpu"]}) with ${run["memoryGiB"]} GiB of memory,`,
     `Linux ${run["kernel"]} and Node.js ${run["node"]}.`,
   ].join("\n");
 }
-
-const rowsOf = ({ sizes }: Results): BenchRow[] => sizes.flatMap(({ rows }) => rows);
 
 /** Names a cluster by the counts in a row's parameters, such as "500 nodes, 15,000 pods". */
 const clusterOf = (row: BenchRow, ...names: string[]): string =>
@@ -29,10 +59,9 @@ const clusterOf = (row: BenchRow, ...names: string[]): string =>
 
 /** Returns one table for each title, with one column for each value of a parameter. */
 function tablesBy(rows: readonly BenchRow[], titleOf: (row: BenchRow) => string, parameter: string): string {
-  const names: Readonly<Record<string, string>> = { sqlite: "SQLite", postgres: "PostgreSQL" };
   const columnOf = (row: BenchRow): string => {
     const name = String(row.case[parameter]);
-    return names[name] ?? name.replace(/^./, (first) => first.toUpperCase());
+    return DATABASE_NAMES[name] ?? name.replace(/^./, (first) => first.toUpperCase());
   };
   return [...Map.groupBy(rows, titleOf)].map(([title, group]) => pivotTable(title, group, columnOf)).join("\n\n");
 }
@@ -45,15 +74,23 @@ function pressureTables(results: Results): string {
   return [...tables, describeRun(results)].join("\n\n");
 }
 
-/** Returns the generated blocks of docs/performance.md, which together show every row of the results. */
+/** Returns the generated blocks of docs/performance.md. */
 export function performanceBlocks(read: (bench: string) => Results): Readonly<Record<string, string>> {
-  const [processes, scale, flows, manager] = [read("processes"), read("scale"), read("flows"), read("manager")];
+  const processes = onlyPublished(read("processes"));
+  const scale = onlyPublished(read("scale"));
+  const pressure = onlyPublished(read("pressure"));
+  const flows = onlyPublished(read("flows"));
+  const manager = onlyPublished(read("manager"));
   const { nodes = [], events = [] } = Object.groupBy(rowsOf(scale), (row) =>
     "event" in row.case ? "events" : "nodes",
   );
   const scaleTitle = (row: BenchRow): string => `${clusterOf(row, "nodes", "pods", "policies")}, ${row.case["mix"]}`;
   const managerTitle = (row: BenchRow): string => clusterOf(row, "nodes", "pods", "connections");
   return {
+    ordinary: `${ordinaryClusterTable(processes)}\n\n${describeDate(processes)}.`,
+    busy: `${busyClusterTable(scale)}\n\n${describeDate(scale)}.`,
+    requests: `${requestTable(pressure)}\n\n${describeDate(pressure)}.`,
+    missed: missedTargetsTable([processes, scale, pressure, flows, manager]),
     "processes-run": describeRun(processes),
     totals: totalsTable(processes),
     install: comparisonTable(processes, "default install"),
@@ -69,7 +106,7 @@ export function performanceBlocks(read: (bench: string) => Results): Readonly<Re
         metric: `${row.metric} (${clusterOf(row, "pods")}${row.case["mix"] === "tenant" ? ", tenant" : ""})`,
       })),
     ),
-    pressure: pressureTables(read("pressure")),
+    pressure: pressureTables(pressure),
     flows: `${pairTable(["Recording", "Not recording"], rowsOf(flows))}\n\n${describeRun(flows)}`,
     manager: `${tablesBy(rowsOf(manager), managerTitle, "database")}\n\n${describeRun(manager)}`,
   };
@@ -78,10 +115,18 @@ export function performanceBlocks(read: (bench: string) => Results): Readonly<Re
 /** Returns the contents of every file that depends on the stored benchmark results, keyed by repository path. */
 export async function performanceFiles(): Promise<ReadonlyMap<string, string>> {
   const [processes, scale] = [readResults("processes"), readResults("scale")];
-  const page = "docs/performance.md";
+  const readmeBlocks = {
+    startup: startupSentence(processes),
+    calico: `${calicoTable(processes)}\n\n${describeDate(processes)}. Lower is better, and the better result is bold.`,
+  };
+  const fill = (page: string, blocks: Readonly<Record<string, string>>): [string, string] => [
+    page,
+    fillBlocks(readFileSync(join(REPOSITORY, page), "utf8"), blocks),
+  ];
   return new Map([
-    [page, fillBlocks(readFileSync(join(REPOSITORY, page), "utf8"), performanceBlocks(readResults))],
-    [`${RESULTS_DIRECTORY}/processes.svg`, await ratioPlot(processes)],
+    fill("README.md", readmeBlocks),
+    fill("docs/performance.md", performanceBlocks(readResults)),
+    [`${RESULTS_DIRECTORY}/processes.svg`, await ratioPlot(onlyPublished(processes))],
     [`${RESULTS_DIRECTORY}/totals.svg`, await totalsPlot(processes)],
     [`${RESULTS_DIRECTORY}/scale.svg`, await scalePlot(scale)],
   ]);

@@ -1,9 +1,10 @@
 export const NOT_MEASURED = "The published run does not include these measurements.";
 
-/** Returns a Markdown table whose columns are right-aligned, except for the first. */
-export function table(header: readonly string[], rows: readonly (readonly string[])[]): string {
+/** Returns a Markdown table whose columns are right-aligned, except for the first `textColumns`. */
+export function table(header: readonly string[], rows: readonly (readonly string[])[], textColumns = 1): string {
   const line = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;
-  return [line(header), `|---|${"--:|".repeat(header.length - 1)}`, ...rows.map(line)].join("\n");
+  const alignments = `|${"---|".repeat(textColumns)}${"--:|".repeat(header.length - textColumns)}`;
+  return [line(header), alignments, ...rows.map(line)].join("\n");
 }
 
 /**

@@ -7,7 +7,9 @@ import { REPOSITORY } from "../../harness/paths.ts";
 import { comparisonTable } from "./comparison.ts";
 import { performanceBlocks, performanceFiles } from "./files.ts";
 import { fillBlocks } from "./markdown.ts";
-import { formatQuantity, parseResults, readResults } from "./results.ts";
+import { calicoTable } from "./readme.ts";
+import { formatQuantity, parseResults, readResults, rowsOf } from "./results.ts";
+import { missedTargetsTable } from "./summary.ts";
 import { pairTable, pivotTable } from "./tables.ts";
 import { totalsOf } from "./totals.ts";
 
@@ -19,14 +21,18 @@ test("the tables and plots match the stored results", async () => {
     );
 });
 
-test("every stored measurement is published", () => {
+/** Asserts that the detailed tables show every figure of the stored results, after `spoil` has changed each row. */
+function assertAllPublished(spoil: (row: BenchRow) => Partial<BenchRow>, benches: readonly string[]): void {
   // Each figure is replaced by a unique marker without a unit, which no rounding changes.
   const markers = new Map<number, string>();
   const blocks = performanceBlocks((bench) => {
     const results = readResults(bench);
-    for (const row of results.sizes.flatMap(({ rows }) => rows)) {
+    if (!benches.includes(bench)) return results;
+    for (const row of rowsOf(results)) {
       const original = JSON.stringify(row);
-      for (const field of ["value", "reference", "floor"] as const) {
+      Object.assign(row, spoil(row));
+      // The markers rise, so the value is above Calico's.
+      for (const field of ["reference", "floor", "value"] as const) {
         if (row[field] === undefined) continue;
         const marker = 7_000_000 + markers.size;
         markers.set(marker, `The ${field} of ${original} is not published`);
@@ -35,8 +41,40 @@ test("every stored measurement is published", () => {
     }
     return results;
   });
-  const page = Object.values(blocks).join("\n");
+  const details = Object.entries(blocks).filter(([name]) => !["ordinary", "busy", "requests", "missed"].includes(name));
+  const page = details.map(([, text]) => text).join("\n");
   for (const [marker, message] of markers) assert.ok(page.includes(`| ${marker.toLocaleString("en-US")} `), message);
+}
+
+test("publishes any measurement that misses its target", () => {
+  assertAllPublished(() => ({ valueLimit: 0 }), ["processes", "scale", "pressure", "flows", "manager"]);
+});
+
+test("publishes any measurement that loses to Calico", () => {
+  assertAllPublished(() => ({ reference: 0, limit: Infinity, valueLimit: Infinity }), ["processes"]);
+});
+
+test("lists a missed target with its conditions, and no target that was met", () => {
+  const rows = [
+    { case: {}, metric: "machine" },
+    { case: { size: "full", node: "wide" }, metric: "agent RSS", unit: "MB", value: 400, limit: 380 },
+    { case: { size: "full", node: "typical" }, metric: "agent RSS", unit: "MB", value: 190, limit: 200 },
+    { case: { size: "tenth" }, metric: "typha CPU", unit: "ms", value: 30, ratio: 3, limit: 2 },
+  ];
+  const results = parseResults("scale", rows.map((row) => JSON.stringify({ bench: "scale", ...row })).join("\n"));
+  assert.deepEqual(missedTargetsTable([results]).split("\n").slice(2), [
+    "| Typha CPU | [Scale](#scale), 500 nodes | ratio 3 | ratio 2 |",
+    "| Agent RSS | [Scale](#scale), 5,000 nodes, wide | 400 MB | 380 MB |",
+  ]);
+});
+
+test("the README's table marks the lower result, whichever project has it", () => {
+  const results = readResults("processes");
+  for (const row of rowsOf(results))
+    if (row.metric === "snapshot bytes") Object.assign(row, { value: 9, reference: 4 });
+  assert.match(calicoTable(results), /at startup .*\| 9 B \| \*\*4 B\*\* \|/);
+  for (const row of rowsOf(results)) if (row.metric === "snapshot bytes") Object.assign(row, { value: 3 });
+  assert.match(calicoTable(results), /at startup .*\| \*\*3 B\*\* \| 4 B \|/);
 });
 
 test("marks a target as missed only if the ratio, or else the value, exceeds it", () => {

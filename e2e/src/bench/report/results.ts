@@ -8,7 +8,7 @@ export const RESULTS_DIRECTORY = "docs/performance";
 
 /** The runs of the `processes`, `scale`, `flows`, `manager` or `pressure` benchmark. */
 export interface Results {
-  /** The row that describes the runs. It lists all their dates, commits and kernels. */
+  /** The row that describes the runs. It lists all their dates, versions, commits and kernels. */
   readonly machine: BenchRow;
   /** The rows of each cluster size, from the smallest size to the largest. */
   readonly sizes: readonly SizeResults[];
@@ -20,7 +20,7 @@ interface SizeResults {
 }
 
 /** The conditions in which runs may differ. Each ratio comes from one run, and the page lists every value. */
-const VARYING_CONDITIONS: readonly string[] = ["date", "bulrush", "kernel"];
+const VARYING_CONDITIONS: readonly string[] = ["date", "version", "bulrush", "kernel"];
 
 /** Merges the first rows of several runs. Throws if the runs are not comparable. */
 function mergeMachines(first: BenchRow, all: readonly BenchRow[]): BenchRow {
@@ -62,6 +62,10 @@ export function parseResults(bench: string, text: string): Results {
 /** Reads the results that are stored in the repository. */
 export function readResults(bench: string): Results {
   return parseResults(bench, readFileSync(join(REPOSITORY, RESULTS_DIRECTORY, `${bench}.jsonl`), "utf8"));
+}
+
+export function rowsOf({ sizes }: Results): BenchRow[] {
+  return sizes.flatMap(({ rows }) => rows);
 }
 
 export function formatNumber(value: number): string {

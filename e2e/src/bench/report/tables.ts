@@ -3,6 +3,8 @@ import type { BenchRow } from "@bulrush/testkit/bench";
 import { NOT_MEASURED, table } from "./markdown.ts";
 import { formatNumber, formatQuantity } from "./results.ts";
 
+export const DATABASE_NAMES: Readonly<Record<string, string>> = { sqlite: "SQLite", postgres: "PostgreSQL" };
+
 /** Returns a metric's name for readers. */
 export function labelOf({ metric }: BenchRow): string {
   return metric
@@ -16,11 +18,11 @@ export function labelOf({ metric }: BenchRow): string {
     .replace(/^./, (first) => first.toUpperCase());
 }
 
-function missesTarget({ value, ratio = value, limit = Infinity, valueLimit = Infinity }: BenchRow): boolean {
+export function missesTarget({ value, ratio = value, limit = Infinity, valueLimit = Infinity }: BenchRow): boolean {
   return ratio > limit || value > valueLimit;
 }
 
-function targetOf({ ratio, limit, valueLimit, unit }: BenchRow): string {
+export function targetOf({ ratio, limit, valueLimit, unit }: BenchRow): string {
   if (valueLimit !== undefined) return formatQuantity(valueLimit, unit);
   if (limit === undefined) return "";
   return ratio === undefined ? formatQuantity(limit, unit) : `ratio ${formatNumber(limit)}`;

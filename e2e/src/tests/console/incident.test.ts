@@ -145,7 +145,11 @@ function defineTests(): void {
     await page.setViewport({ width: 1440, height: 800 });
     await page.goto(MANAGER_URL);
     await page.waitForSelector("body:has(header .tag) .drawing g[transform] .edge");
-    if (TAKES_SCREENSHOT) await page.screenshot({ path: join(REPOSITORY, "docs/images/console.png") });
+    if (TAKES_SCREENSHOT) {
+      // The header's version would be out of date after the next release.
+      await page.evaluate(`document.querySelector("header .grow ~ .dim").style.visibility = "hidden"`);
+      await page.screenshot({ path: join(REPOSITORY, "docs/images/console.png") });
+    }
     const read = (selector: string, field = "innerText") =>
       page.evaluate(`[...document.querySelectorAll("${selector}")].map((each) => each.${field})`) as Promise<string[]>;
 
