@@ -20,6 +20,9 @@ export const VIEW_TYPES: readonly ViewType[] = [
   { type: "node-status", nodeName: "" },
 ];
 
+/** The value of this key is a creationTimestamp, which each datastore assigns for itself. */
+const CREATION_TIME_PATH = "/calico/v1/config/ClusterInformationCreated";
+
 export function viewName({ type, nodeName }: ViewType): string {
   return nodeName === "" ? type : `${type} of ${nodeName}`;
 }
@@ -39,6 +42,7 @@ export class View {
         onStatusUpdated: (status) => void (this.#status = status),
         onUpdates: (updates) => {
           for (const { path, value } of updates) {
+            if (path === CREATION_TIME_PATH) continue;
             if (value === undefined) this.#state.delete(path);
             else this.#state.set(path, contentsOf(plainValue(value)));
           }
