@@ -1,10 +1,11 @@
 /**
  * Builds the programs that the images, packages and archives ship:
- * `node scripts/bundle.ts [--platform OS/ARCH] [--version VERSION] [--ctl-only] DIRECTORY`.
+ * `node scripts/bundle.ts [--platform OS/ARCH] [--version VERSION] [--docs-url URL] [--ctl-only] DIRECTORY`.
  *
  *     bin/           bulrush-typha, bulrush-manager, bulrush-agent, bulrush-bgp, bulrush-bird and bulrushctl
  *     lib/           their bundles, shared chunks and source maps
  *     console/       the web console
+ *     docs/          the pages that messages cite, unless they are at --docs-url
  *     node_modules/  the few modules that are loaded with require(), such as native addons
  *     bundled/       a package.json for each package in the bundles, which is how scanners find npm packages
  *     LICENSES.txt   the licenses of those packages
@@ -182,12 +183,13 @@ function importedNames(directory: string, path: string): string[] {
 }
 
 /** Writes `lib` and the modules that are loaded on demand. Returns the absolute paths of the files that went in. */
-async function bundle(builds: typeof BUILDS, target: string): Promise<string[]> {
+async function bundle(builds: typeof BUILDS, target: string, define: Record<string, string>): Promise<string[]> {
   const results = await Promise.all([
     ...builds.map((entryPoints) =>
       build({
         ...OPTIONS,
         entryPoints,
+        define,
         plugins: [...OPTIONS.plugins, sharedClientNode(entryPoints)],
         outdir: join(target, "lib"),
         format: "esm",
@@ -217,21 +219,28 @@ const { values, positionals } = parseArgs({
   options: {
     platform: { type: "string", default: `${process.platform}/${process.arch}` },
     version: { type: "string" },
+    "docs-url": { type: "string", default: "" },
     "ctl-only": { type: "boolean", default: false },
   },
 });
 const target = resolve(positionals[0] ?? "");
 if (positionals.length !== 1 || existsSync(join(target, "lib"))) {
   process.stderr.write(
-    "Usage: bundle.ts [--platform OS/ARCH] [--version VERSION] [--ctl-only] DIRECTORY\n" +
+    "Usage: bundle.ts [--platform OS/ARCH] [--version VERSION] [--docs-url URL] [--ctl-only] DIRECTORY\n" +
       "The directory must not contain an earlier build.\n",
   );
   process.exit(2);
 }
 
+// An image's build context has no documentation, because a reader could not open a file inside a container.
+const includesDocs = values["docs-url"] === "" && existsSync(join(ROOT, "docs"));
+if (includesDocs) cpSync(join(ROOT, "docs"), join(target, "docs"), { recursive: true });
+// packages/lib/base/src/docs.ts reads this constant.
+const define = { BUNDLED_DOCS: JSON.stringify({ url: values["docs-url"], isIncluded: includesDocs }) };
+
 const inputs = values["ctl-only"]
-  ? await bundle([CTL_BUILD], target)
-  : [...(await bundle(BUILDS, target)), ...(await buildConsole(join(target, "console")))];
+  ? await bundle([CTL_BUILD], target, define)
+  : [...(await bundle(BUILDS, target, define)), ...(await buildConsole(join(target, "console")))];
 describePackages(inputs, target);
 // Only Linux needs the addons: koffi calls its kernel, and msgpackr has a fallback in JavaScript.
 if (values.platform.startsWith("linux/"))

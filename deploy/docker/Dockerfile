@@ -45,7 +45,9 @@ COPY . .
 ARG TARGETARCH
 # Defaults to the version in package.json.
 ARG VERSION
-RUN node scripts/bundle.ts --platform="linux/$TARGETARCH" --version="$VERSION" /out
+# The URL of the docs directory, for the links in messages. Only a release has one.
+ARG DOCS_URL
+RUN node scripts/bundle.ts --platform="linux/$TARGETARCH" --version="$VERSION" --docs-url="$DOCS_URL" /out
 
 # Without --platform, buildah 1.28 keeps the platform of the previous stage.
 FROM --platform=$TARGETPLATFORM ${NODE_IMAGE} AS base

@@ -26,11 +26,16 @@ contents:
   - { src: typha.cfg, dst: /etc/bulrush/typha.cfg, type: config|noreplace, file_info: { mode: 0o644 } }
   - { dst: /usr/share/doc/bulrush-agent, type: dir }
   - { src: ../../LICENSE, dst: /usr/share/doc/bulrush-agent/copyright, file_info: { mode: 0o644 } }
-  - { src: ../../docs/reference/agent-settings.md, dst: /usr/share/doc/bulrush-agent/SETTINGS.md, file_info: { mode: 0o644 } }
-  - src: ../../docs/reference/manager-settings.md
+  - src: ${PAGES}/agent-settings.md
+    expand: true
+    dst: /usr/share/doc/bulrush-agent/SETTINGS.md
+    file_info: { mode: 0o644 }
+  - src: ${PAGES}/manager-settings.md
+    expand: true
     dst: /usr/share/doc/bulrush-agent/MANAGER-SETTINGS.md
     file_info: { mode: 0o644 }
-  - src: ../../docs/reference/typha-settings.md
+  - src: ${PAGES}/typha-settings.md
+    expand: true
     dst: /usr/share/doc/bulrush-agent/TYPHA-SETTINGS.md
     file_info: { mode: 0o644 }
 scripts:

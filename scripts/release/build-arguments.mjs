@@ -21,14 +21,20 @@ export function checkRegistry(registry) {
  * @param {string} builder `docker`, `podman` or `buildah`.
  * @param {string} target One of {@link TARGETS}.
  * @param {string} platform One of {@link PLATFORMS}.
- * @param {{ version: string, nodeImage?: string | undefined, goImage?: string | undefined }} options
+ * @param {{ version: string, docsUrl?: string | undefined, nodeImage?: string | undefined, goImage?: string | undefined }} options
  * @returns {string[]}
  */
-export function buildArguments(builder, target, platform, { version, nodeImage, goImage }) {
+export function buildArguments(builder, target, platform, { version, docsUrl, nodeImage, goImage }) {
   const isDocker = builder === "docker";
   // buildah 1.28 does not define these in a FROM instruction. On macOS, builds run in a Linux virtual machine.
   const platforms = { BUILDPLATFORM: `linux/${process.arch.replace("x64", "amd64")}`, TARGETPLATFORM: platform };
-  const variables = { VERSION: version, NODE_IMAGE: nodeImage, GO_IMAGE: goImage, ...(isDocker ? {} : platforms) };
+  const variables = {
+    VERSION: version,
+    DOCS_URL: docsUrl,
+    NODE_IMAGE: nodeImage,
+    GO_IMAGE: goImage,
+    ...(isDocker ? {} : platforms),
+  };
   return [
     "build",
     ...(isDocker ? [] : ["--layers"]),

@@ -2,17 +2,18 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
-import { HELM_VERSIONS, template } from "../../e2e/src/tests/deploy/chart.ts";
+import { helmBinary } from "../../e2e/src/harness/real-cluster/tools.ts";
+import { CHART, HELM_VERSIONS, template } from "../../e2e/src/tests/deploy/chart.ts";
 import { exec } from "./build.ts";
 import { buildChart } from "./chart.ts";
 
 const [TYPHA = "", AGENT = "", OTHER = ""] = ["a", "b", "c"].map((digit) => `sha256:${digit.repeat(64)}`);
 const PINNED = [`example.com/x/bulrush-agent:2.0.0@${AGENT}`, `example.com/x/bulrush-typha:2.0.0@${TYPHA}`];
 
-const downloadUrl = "https://git.example.com/x/bulrush/releases/download/v2.0.0";
+const docsUrl = "https://git.example.com/x/bulrush/blob/v2.0.0/docs";
 const files = tempDirectory();
 const chart = await buildChart(
-  { version: "2.0.0", registry: "example.com/x", downloadUrl, work: tempDirectory(), files, notRun: [] },
+  { version: "2.0.0", registry: "example.com/x", docsUrl, work: tempDirectory(), files, notRun: [] },
   { "bulrush-typha": TYPHA, "bulrush-agent": AGENT },
 );
 
@@ -39,7 +40,29 @@ test("the plain manifests of a release are pinned to its digests", async () => {
   assert.deepEqual(imagesIn(await exec("tar", "-xOf", archive, "deploy/manifests")), PINNED);
 });
 
-test("the alerts of a release link to the runbooks at its tag", async () => {
-  const url = "https://git.example.com/x/bulrush/blob/v2.0.0/docs/reference/runbooks.md#typhadown";
-  assert.ok((await template(["--set=monitoring.enabled=true"], undefined, chart)).includes(`runbook_url: ${url}\n`));
+test("the alerts of a release link to the troubleshooting guide at its tag, or to the user's copy", async () => {
+  const monitoring = "--set=monitoring.enabled=true";
+  const byDefault = await template([monitoring], undefined, chart);
+  assert.ok(byDefault.includes(`runbook_url: ${docsUrl}/how-to/troubleshooting.md#typhadown\n`));
+  const own = await template([monitoring, "--set=monitoring.runbookUrl=https://wiki.example/a"], undefined, chart);
+  assert.ok(own.includes("runbook_url: https://wiki.example/a#typhadown\n"));
+});
+
+test("the chart and the manifests of a release cite pages only by URL", async () => {
+  for (const archive of [chart, join(files, "bulrush-manifests_2.0.0.tar.gz")]) {
+    const pages = (await exec("tar", "-xOf", archive)).match(/[^\s("]*docs\/[\w/-]+\.md/g) ?? [];
+    assert.ok(pages.length > 5, archive);
+    for (const page of pages) assert.ok(page.startsWith(`${docsUrl}/`), `${archive}: ${page}`);
+  }
+});
+
+test("the notes say where bulrushctl is, for a release and for a clone", async () => {
+  const notesOf = async (path: string): Promise<string> => {
+    const output = await exec(await helmBinary(), "install", "bulrush", path, "--dry-run=client");
+    return output.slice(output.indexOf("\nNOTES:"));
+  };
+  const ofRelease = await notesOf(chart);
+  assert.ok(ofRelease.includes(`${docsUrl}/how-to/check-the-fleet.md#install-bulrushctl`), ofRelease);
+  assert.doesNotMatch(ofRelease, /clone|repository/);
+  assert.match(await notesOf(CHART), /in your clone[^]*node_modules\/\.bin/);
 });

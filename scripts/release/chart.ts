@@ -1,5 +1,5 @@
 /** Packages the chart and the plain manifests, pinned to the digests of the images. */
-import { appendFileSync, cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { progress } from "../../e2e/src/harness/real-cluster/cache.ts";
 import { helmBinary } from "../../e2e/src/harness/real-cluster/tools.ts";
@@ -11,34 +11,33 @@ import { type Build, exec, writeArchive } from "./build.ts";
 /** The directories of `deploy` that the guides use besides the chart and the manifests. */
 const SUPPORTING_FILES = ["certificates", "crds", "examples", "helm/bulrush/values", "migration"];
 
-/** Returns the URL of the runbooks at the release's tag, or "" if `downloadUrl` is not that of a GitHub release. */
-function runbookUrlOf(downloadUrl = ""): string {
-  const [, repository, tag] = /^(.+)\/releases\/download\/([^/]+)$/.exec(downloadUrl) ?? [];
-  return tag === undefined ? "" : `${repository}/blob/${tag}/docs/reference/runbooks.md`;
+/** Replaces each path of a page in the files below `directory` with its URL, because a release's user has no clone. */
+function linkPages(directory: string, docsUrl: string): void {
+  const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
+  for (const { parentPath, name } of files) {
+    const path = join(parentPath, name);
+    const text = readFileSync(path, "utf8");
+    const linked = text.replaceAll(/(?<![\w/.])(?:\.\.\/)*docs(?=\/[\w/-]+\.md)/g, docsUrl);
+    writeFileSync(path, linked);
+  }
 }
 
 /** Returns the path of the chart's archive. `digests` has the digest of each image, such as `bulrush-typha`. */
 export async function buildChart(
-  build: Pick<Build, "version" | "registry" | "downloadUrl" | "work" | "files" | "notRun">,
+  build: Pick<Build, "version" | "registry" | "docsUrl" | "work" | "files" | "notRun">,
   digests: Readonly<Record<string, string>>,
 ): Promise<string> {
-  const { version, registry = "", work, files, notRun } = build;
+  const { version, registry = "", docsUrl, work, files, notRun } = build;
   progress("Packaging the chart and the plain manifests");
   const chart = join(work, "chart");
   cpSync(CHART, chart, { recursive: true });
-  const annotations = Object.entries(digests).map(([image, digest]) => [`bulrush.io/${image}-digest`, digest]);
-  appendFileSync(join(chart, "Chart.yaml"), formatYaml({ annotations: Object.fromEntries(annotations) }));
+  if (docsUrl !== undefined) linkPages(chart, docsUrl);
+  const annotations: Record<string, string> = docsUrl === undefined ? {} : { "bulrush.io/docs-url": docsUrl };
+  for (const [image, digest] of Object.entries(digests)) annotations[`bulrush.io/${image}-digest`] = digest;
+  appendFileSync(join(chart, "Chart.yaml"), formatYaml({ annotations }));
   // A replacement in the text keeps the comments that `helm show values` prints.
   const values = join(chart, "values.yaml");
-  const runbookUrl = runbookUrlOf(build.downloadUrl);
-  if (runbookUrl === "")
-    progress("The alerts get no default runbook_url, because --download-url names no GitHub release");
-  writeFileSync(
-    values,
-    readFileSync(values, "utf8")
-      .replace('repository: ""', `repository: "${registry}"`)
-      .replace('runbookUrl: ""', `runbookUrl: "${runbookUrl}"`),
-  );
+  writeFileSync(values, readFileSync(values, "utf8").replace('repository: ""', `repository: "${registry}"`));
   const versions = [`--version=${version}`, `--app-version=${version}`];
   await exec(await helmBinary(), "package", chart, ...versions, `--destination=${files}`);
   const archive = join(files, `bulrush-${version}.tgz`);
@@ -47,6 +46,7 @@ export async function buildChart(
   mkdirSync(join(deploy, "manifests"), { recursive: true });
   for (const [path, text] of await plainManifests(archive, deploy)) writeFileSync(path, text);
   for (const name of SUPPORTING_FILES) cpSync(join(DEPLOY, name), join(deploy, name), { recursive: true });
+  if (docsUrl !== undefined) linkPages(deploy, docsUrl);
   await writeArchive(join(files, `bulrush-manifests_${version}.tar.gz`), work, ["deploy"]);
   notRun.push(`bulrush-${version}.tgz`, `bulrush-manifests_${version}.tar.gz`);
   return archive;

@@ -12,7 +12,7 @@ async function buildArchive(build: Build, os: string, arch: string): Promise<obj
   const file = `${name}.tar.gz`;
   progress(`Building ${file}`);
   const payload = join(build.work, name);
-  await buildPayload(payload, build.version, `${os}/${arch}`, "--ctl-only");
+  await buildPayload(payload, build.version, `${os}/${arch}`, "--ctl-only", `--docs-url=${build.docsUrl ?? ""}`);
   const sbom = join(build.files, `${name}.spdx.json`);
   await writeSbom(build, `dir:${payload}`, "bulrushctl", sbom);
   cpSync(sbom, join(payload, "sbom.spdx.json"));

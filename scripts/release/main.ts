@@ -14,10 +14,12 @@ import { buildPayload } from "./payload.ts";
 import { checkPublishing, publish } from "./publish.ts";
 
 async function release(build: Build): Promise<void> {
-  const { version, registry, key, parts, run, notRun } = build;
+  const { version, registry, docsUrl, key, parts, run, notRun } = build;
   if (parts.includes("images") && !isOnPath("buildah"))
     throw new Error("buildah is not on PATH. Install it, for example with `apt-get install buildah`.");
   if (key !== undefined) await checkPublishing(build, key);
+  if (docsUrl === undefined)
+    progress("Messages and alerts get no URLs of the documentation, because --download-url names no GitHub release");
 
   const images = parts.includes("images") ? await buildImages(build) : {};
   const digests = Object.entries(images).map(([target, { digest }]) => [`bulrush-${target}`, digest]);
@@ -26,8 +28,8 @@ async function release(build: Build): Promise<void> {
   for (const arch of parts.includes("packages") ? build.architectures : []) {
     progress(`Building the deb and rpm packages for ${arch}`);
     const payload = join(build.work, `packages-${arch}`);
-    await buildPayload(payload, version, `linux/${arch}`);
-    for (const path of await buildPackages({ version, arch, payload, outDirectory: build.files }))
+    await buildPayload(payload, version, `linux/${arch}`, `--docs-url=${docsUrl ?? ""}`);
+    for (const path of await buildPackages({ version, arch, payload, docsUrl, outDirectory: build.files }))
       notRun.push(basename(path));
   }
 

@@ -34,3 +34,9 @@ test("replaces an earlier release, but no other files", () => {
   writeFileSync(join(out, "cosign.key"), "");
   assert.throws(() => parse(`--out=${out}`), /not part of an earlier release/);
 });
+
+test("only a GitHub release has a URL of the documentation, which is pinned to its tag", () => {
+  const { docsUrl } = parse("--download-url=https://git.example.com/x/bulrush/releases/download/v2.0.0/");
+  assert.equal(docsUrl, "https://git.example.com/x/bulrush/blob/v2.0.0/docs");
+  assert.equal(parse("--download-url=https://files.example.com/bulrush").docsUrl, undefined);
+});

@@ -18,7 +18,7 @@ Needs buildah and micromamba. Log in to the registry with \`docker login\` or \`
   --platforms LIST      Default: linux/amd64,linux/arm64. bulrushctl is also built for macOS on these architectures.
   --only PARTS          Build only some of images,chart,cli,packages. The chart includes the plain manifests.
   --download-url URL    Where the files will be published, for the krew manifest. The URL of a GitHub release also
-                        gives the alerts their runbook links.
+                        gives messages and alerts their links to the documentation.
   --version VERSION     Default: the version in package.json.
   --node-image REF      Base image with Node.js. Default: the Dockerfile's.
   --go-image REF        Image that compiles the CNI plugins. Default: the Dockerfile's.
@@ -40,6 +40,8 @@ export interface Options {
   readonly architectures: readonly Architecture[];
   readonly parts: readonly (typeof PARTS)[number][];
   readonly downloadUrl: string | undefined;
+  /** The URL of the `docs` directory at the release's tag. Only a GitHub release has one. */
+  readonly docsUrl: string | undefined;
   readonly nodeImage: string | undefined;
   readonly goImage: string | undefined;
 }
@@ -49,6 +51,11 @@ function parseList<T extends string>(option: string, text: string | undefined, k
   const unknown = items.find((item) => !known.includes(item as T));
   if (unknown !== undefined) throw new Error(`--${option}: "${unknown}" is not one of ${known.join(", ")}`);
   return known.filter((item) => items.includes(item));
+}
+
+function docsUrlOf(downloadUrl = ""): string | undefined {
+  const [, repository, tag] = /^(.+)\/releases\/download\/([^/]+)\/?$/.exec(downloadUrl) ?? [];
+  return tag === undefined ? undefined : `${repository}/blob/${tag}/docs`;
 }
 
 /** @throws Error that names the invalid option. */
@@ -100,6 +107,7 @@ export function parseOptions(args: readonly string[]): Options {
     ),
     parts,
     downloadUrl: downloadUrl?.replace(/\/$/, ""),
+    docsUrl: docsUrlOf(downloadUrl),
     nodeImage: values["node-image"],
     goImage: values["go-image"],
   };

@@ -344,5 +344,6 @@ monitoring:
   operator: false
   # Labels by which your Prometheus selects the PodMonitors and the PrometheusRule.
   labels: {}
-  # The URL of the page docs/reference/runbooks.md, for each alert's runbook_url. The chart of a GitHub release sets it.
+  # The URL of your own copy of the page docs/how-to/troubleshooting.md, for each alert's runbook_url. If it is empty, the
+  # chart of a GitHub release links to the page at the release's tag.
   runbookUrl: ""

@@ -1,7 +1,7 @@
-/** The references of the Helm chart's values and alerts. */
+/** The reference of the Helm chart's values. */
 import assert from "node:assert/strict";
-import { isMap, type Node, parse, parseDocument, type Scalar, stringify, type YAMLMap } from "yaml";
-import { code, fence, type Page, prose, read, table } from "./page.ts";
+import { isMap, type Node, parseDocument, type Scalar, stringify, type YAMLMap } from "yaml";
+import { code, type Page, prose, read, table } from "./page.ts";
 
 type Values = YAMLMap<Scalar<string>, Node>;
 type Row = [path: string, description: string];
@@ -49,39 +49,6 @@ export function helmValuesPage(): Page {
         values.map(([path, text]) => [code(path), text]),
       ),
     ]),
-  ];
-  return { source, blocks };
-}
-
-interface Alert {
-  readonly alert: string;
-  readonly expr: string;
-  readonly for?: string;
-  readonly labels: { readonly severity: string };
-  readonly annotations: { readonly summary: string; readonly description?: string; readonly runbook_url: string };
-}
-
-function alertSection({ alert, expr, for: duration, labels, annotations }: Alert): string[] {
-  const { summary, description = "", runbook_url: runbook } = annotations;
-  const text = `${summary} ${description}`.replaceAll(/{{ \$(?:labels\.)?(\w+).*?}}/g, (_, name: string) =>
-    code(name.toUpperCase()),
-  );
-  const delay = duration === undefined ? "" : ` Fires after ${duration}.`;
-  return [
-    `### ${alert}`,
-    prose(text.trim()),
-    `Severity: ${labels.severity}.${delay} See the [runbook](${runbook.replace("docs/reference/", "")}).`,
-    fence("text", [expr.trim()]),
-  ];
-}
-
-export function alertsPage(): Page {
-  const source = "deploy/helm/bulrush/files/alerts.yaml";
-  const { groups } = parse(read(source)) as { groups: { name: string; rules: Alert[] }[] };
-  const blocks = [
-    "# Alerts",
-    "The chart provides these Prometheus rules when you [enable monitoring](../how-to/monitor.md).",
-    ...groups.flatMap(({ name, rules }) => [`## ${name}`, ...rules.flatMap(alertSection)]),
   ];
   return { source, blocks };
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { FELIX_TABLE } from "@bulrush/config";
 import { MANAGER_TABLE } from "@bulrush/manager/testing";
 import { TYPHA_TABLE } from "@bulrush/typha/testing";
-import { alertsPage, helmValuesPage } from "../reference/chart.ts";
+import { helmValuesPage } from "../reference/chart.ts";
 import { commandsPage } from "../reference/commands.ts";
 import { kernelRequirementsPage } from "../reference/kernel-requirements.ts";
 import { assertPage } from "../reference/page.ts";
@@ -16,7 +16,6 @@ const PAGES = {
   "manager-settings": () => settingsPage("Manager", "MANAGER_", MANAGER_TABLE),
   "helm-values": helmValuesPage,
   commands: commandsPage,
-  alerts: alertsPage,
   "kernel-requirements": kernelRequirementsPage,
   "problem-codes": problemCodesPage,
 };

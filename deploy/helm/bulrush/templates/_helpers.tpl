@@ -20,6 +20,26 @@ app.kubernetes.io/managed-by: {{ $root.Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" $root.Chart.Name $root.Chart.Version | replace "+" "_" | trunc 63 }}
 {{- end }}
 
+{{/* The URL of the docs directory at the release's tag. It is empty in a clone. */}}
+{{- define "bulrush.docsUrl" -}}
+{{ index .Chart.Annotations "bulrush.io/docs-url" }}
+{{- end }}
+
+{{/* The text with which a message cites a page, as docsLink() gives it in the programs. Arguments: root, page. */}}
+{{- define "bulrush.docsLink" -}}
+{{- $url := include "bulrush.docsUrl" (first .) -}}
+{{ if $url }}{{ $url }}/{{ last . }}{{ else }}docs/{{ last . }} in the Bulrush repository{{ end }}
+{{- end }}
+
+{{/* The URL of the page that has a section for each alert, or nothing. */}}
+{{- define "bulrush.runbookUrl" -}}
+{{- if .Values.monitoring.runbookUrl -}}
+{{ .Values.monitoring.runbookUrl }}
+{{- else if include "bulrush.docsUrl" . -}}
+{{ include "bulrush.docsLink" (list . "how-to/troubleshooting.md") }}
+{{- end -}}
+{{- end }}
+
 {{/* Metadata of a namespaced object. Arguments: root, name, and the component if it differs from the name. */}}
 {{- define "bulrush.metadata" -}}
 name: {{ index . 1 }}

@@ -50,9 +50,12 @@ spec:
 {{- end }}
 {{- end }}
 {{- /* A relative runbook_url would be a dead link, so without a URL the alerts name the page in another annotation. */}}
-{{- $page := "docs/reference/runbooks.md" }}
-{{- $runbook := ternary (print "runbook: " $page) (print "runbook_url: " $monitoring.runbookUrl) (empty $monitoring.runbookUrl) }}
-{{- $alerts := .Files.Get "files/alerts.yaml" | replace (print "runbook_url: " $page) $runbook }}
+{{- $alerts := .Files.Get "files/alerts.yaml" }}
+{{- with include "bulrush.runbookUrl" . }}
+  {{- $alerts = regexReplaceAllLiteral "runbook_url: [^#]+" $alerts (print "runbook_url: " .) }}
+{{- else }}
+  {{- $alerts = replace "runbook_url: " "runbook: " $alerts }}
+{{- end }}
 {{- if not (include "bulrush.manager.enabled" .) }}
   {{- $groups := list }}
   {{- range (fromYaml $alerts).groups }}

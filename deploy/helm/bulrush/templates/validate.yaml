@@ -23,7 +23,7 @@
 {{- $installed := toJson (lookup "apps/v1" "DaemonSet" .Release.Namespace "bulrush-agent").spec }}
 {{- $wasBgp := contains `{"name":"FELIX_NETWORKINGMODE","value":"BGP"}` $installed }}
 {{- if and (contains "FELIX_NETWORKINGENABLED" $installed) (ne $wasBgp (eq $mode "bgp")) }}
-  {{- fail (printf "networking.mode cannot change in an upgrade; keep networking.mode=%s, or uninstall first: see docs/how-to/bgp.md#change-the-mode" (ternary "bgp" "vxlan" $wasBgp)) }}
+  {{- fail (printf "networking.mode cannot change in an upgrade; keep networking.mode=%s, or uninstall first: see %s" (ternary "bgp" "vxlan" $wasBgp) (include "bulrush.docsLink" (list . "how-to/bgp.md#change-the-mode"))) }}
 {{- end }}
 {{- if and (eq $mode "bgp") (ne .Values.networking.vxlanMode "Always") }}
   {{- fail "networking.vxlanMode would be ignored, because networking.mode=bgp never encapsulates" }}

@@ -47,6 +47,7 @@ export async function troubleshooting(reader: Reader): Promise<void> {
   assert.match(await reader.followGuide("explain-connection", { variables }), /deny by NetworkPolicy shop\/web/);
   assert.match(await reader.followGuide("list-typha-endpoints"), /^calico-typha-\S+ +IPv4 +\S*5473/m);
   assert.equal(await reader.followGuide("check-agent-rbac"), "yes");
+  assert.match(await reader.followGuide("list-typha-restarts"), /^calico-typha-\S+ +\d+ +\S+/m);
 
   const typha = ["pods", "--namespace=kube-system", "--selector=k8s-app=calico-typha"];
   const host = cluster.node(await cluster.kubectl("get", ...typha, "--output=jsonpath={.items[0].spec.nodeName}"));

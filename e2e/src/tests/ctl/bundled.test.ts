@@ -5,6 +5,7 @@ import { delimiter, dirname, join } from "node:path";
 import { before, test } from "node:test";
 import { execa } from "execa";
 import { installCtl } from "../../harness/bundle.ts";
+import { citedPage } from "../../harness/cited-page.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { readStep } from "../../harness/shell-blocks.ts";
 
@@ -27,6 +28,14 @@ function run(program: string, args: readonly string[], input = "") {
 
 test("the installation contains no native code", () => {
   assert.deepEqual(globSync("**/*.node", { cwd: join(realpathSync(executable), "../..") }), []);
+});
+
+test("without a URL of the documentation, a message cites a file of the installation or of the clone", async () => {
+  const page = "docs/reference/configuration.md";
+  const installed = join(realpathSync(executable), "../..", page);
+  assert.equal(await citedPage(executable), installed);
+  assert.ok(existsSync(installed));
+  assert.equal(await citedPage(join(REPOSITORY, "node_modules/.bin/bulrushctl")), join(REPOSITORY, page));
 });
 
 const commands: readonly [line: string, output: RegExp][] = [

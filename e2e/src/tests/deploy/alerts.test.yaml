@@ -89,7 +89,7 @@ tests:
               summary: Network policy is not enforced for 2 pod(s) on a.
               description: >-
                 The agent's log names the pods. Attach them with a veth-based CNI plugin and recreate them.
-              runbook_url: docs/reference/runbooks.md#podsunprotected
+              runbook_url: docs/how-to/troubleshooting.md#podsunprotected
 
   - name: a missing Typha and an oversized agent fire
     interval: 1m

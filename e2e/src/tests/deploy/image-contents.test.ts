@@ -6,6 +6,7 @@ import { before, test } from "node:test";
 import { freePorts, tempDirectory, waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
 import { buildBundle } from "../../harness/bundle.ts";
+import { citedPage } from "../../harness/cited-page.ts";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
@@ -14,12 +15,13 @@ import { readBuildContext } from "../../harness/real-cluster/images.ts";
 
 const TEST_PATH = /\b(testkit|testing|bench|fake|fixtures?|harness|scripted|fast-check)\b|\.test\.ts$/;
 const VERSION = "9.8.7-rc.1";
+const DOCS_URL = `https://git.example.com/x/bulrush/blob/v${VERSION}/docs`;
 const DEMO = join(REPOSITORY, "e2e/demo");
 
 /** The bundle is outside the repository, so it cannot fall back on the workspace's node_modules. */
 let bundle = "";
 before(async () => {
-  bundle = await buildBundle(`--version=${VERSION}`);
+  bundle = await buildBundle(`--version=${VERSION}`, `--docs-url=${DOCS_URL}`);
 });
 
 const ctl = (args: readonly string[], env: Record<string, string> = {}): Promise<string> =>
@@ -62,6 +64,12 @@ test("the bundle has a package.json for the packages in the programs and in the 
 test("every program reports the version that it was built with", async () => {
   for (const program of ["bulrush-agent", "bulrush-bgp", "bulrush-manager", "bulrush-typha", "bulrushctl"])
     assert.equal((await execa(join(bundle, "bin", program), ["--version"])).stdout, VERSION);
+});
+
+test("messages cite a page by its URL in the release, never by a bare path", async () => {
+  for (const file of globSync("{lib,console}/**/*.js", { cwd: bundle }))
+    assert.equal(readFileSync(join(bundle, file), "utf8").match(/(?<![\w/])docs\/[\w/-]+\.md/g), null, file);
+  assert.equal(await citedPage(join(bundle, "bin/bulrushctl")), `${DOCS_URL}/reference/configuration.md`);
 });
 
 test("the agent has a pool thread for each of its five kernel monitors, and four for other work", async () => {

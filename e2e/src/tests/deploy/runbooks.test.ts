@@ -7,7 +7,7 @@ import { parse } from "yaml";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { CHART, dataOf, find, render } from "./chart.ts";
 
-const PAGE = "docs/reference/runbooks.md";
+const PAGE = "docs/how-to/troubleshooting.md";
 const PAGE_URL = `https://git.example.com/bulrush/blob/v1.2.3/${PAGE}`;
 
 interface RuleFile {
@@ -25,11 +25,9 @@ function assertRunbooks(file: unknown, name: string, page: string): void {
   );
 }
 
-test("the runbooks have one section for each alert, with its impact, diagnosis and remedy", () => {
-  const sections = readFileSync(join(REPOSITORY, PAGE), "utf8").split(/^### /m).slice(1);
-  assert.deepEqual(sections.map((section) => section.split("\n")[0] ?? "").sort(), ALERTS.toSorted());
-  for (const section of sections)
-    assert.deepEqual(section.match(/(?<=^- \*\*)\w+(?=:\*\* \S)/gm), ["Impact", "Diagnosis", "Remedy"], section);
+test("the troubleshooting guide has one section for each alert, and none for an alert that does not exist", () => {
+  const sections = readFileSync(join(REPOSITORY, PAGE), "utf8").matchAll(/^### (\w+)\n\nThis alert means/gm);
+  assert.deepEqual([...sections].map(([, alert = ""]) => alert).sort(), ALERTS.toSorted());
 });
 
 test("with monitoring.runbookUrl, each alert links to its section", async () => {

@@ -1,6 +1,7 @@
 import { randomUUID, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
+import { docsLink } from "@bulrush/base/docs";
 import type { FleetProblem, ManagerStatus } from "@bulrush/proto/admin";
 import { programVersion } from "@bulrush/runtime";
 import type { ClusterStore } from "./cluster-state.ts";
@@ -19,7 +20,7 @@ const RESYNC_MS = 15_000;
 const EPHEMERAL: RecordProblem = {
   kind: "EphemeralStorage",
   message: "The manager has no volume, so the flow record is lost whenever its pod is replaced",
-  remedy: "Give it a volume or PostgreSQL: see docs/how-to/storage.md",
+  remedy: `Give it a volume or PostgreSQL: see ${docsLink("how-to/storage.md")}`,
 };
 
 /**

@@ -1,6 +1,7 @@
 import { type FSWatcher, watch } from "node:fs";
 import { join } from "node:path";
 import { type Clock, messageOf, sleep } from "@bulrush/base";
+import { docsLink } from "@bulrush/base/docs";
 import { isBgpNode, type NodePodCidr, podNetworks } from "@bulrush/calc";
 import type { FelixConfig } from "@bulrush/config";
 import { type FromDataplane, MIN_MTU } from "@bulrush/dataplane";
@@ -60,7 +61,10 @@ const WAITING_FOR_RULES = notReady("Waiting for the first ruleset");
  * that a pod failed before it reached the gate, and the agent then stays ready. Remedy: Follow the message, or set
  * `cniGate.enabled=false`. See docs/reference/cni.md.
  */
-function gateInactive(reason: string, remedy = 'See "CNI problems" in docs/how-to/troubleshooting.md'): NodeProblem {
+function gateInactive(
+  reason: string,
+  remedy = `See ${docsLink("how-to/troubleshooting.md#cni-problems")}`,
+): NodeProblem {
   return {
     kind: "GateInactive",
     subject: GATE_PLUGIN,

@@ -1,3 +1,4 @@
+import { docsLink } from "@bulrush/base/docs";
 import type { Family } from "@bulrush/ip";
 import type { ProtectionProblem } from "../api/protection.ts";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
@@ -77,8 +78,7 @@ export function describeMissing(
   return {
     subject: "kernel",
     message: `The kernel lacks ${options}. ${[...losses].join(" ").slice(0, -1)}`,
-    remedy:
-      "Install the kernel's modules or use another kernel, then restart the agent. See docs/reference/kernel-requirements.md",
+    remedy: `Install the kernel's modules or use another kernel, then restart the agent. See ${docsLink("reference/kernel-requirements.md")}`,
   };
 }
 

@@ -5,7 +5,7 @@
 {{- /* A claim can neither change its class nor shrink, so empty values keep what it has. */}}
 {{- $live := (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "bulrush-manager").spec }}
 {{- if and $storage.className $live.storageClassName (ne $storage.className $live.storageClassName) }}
-  {{- fail (printf "manager.storage.className cannot change from %s; delete the PersistentVolumeClaim bulrush-manager first: see docs/how-to/storage.md#change-the-storage" $live.storageClassName) }}
+  {{- fail (printf "manager.storage.className cannot change from %s; delete the PersistentVolumeClaim bulrush-manager first: see %s" $live.storageClassName (include "bulrush.docsLink" (list . "how-to/storage.md#change-the-storage"))) }}
 {{- end -}}
 apiVersion: v1
 kind: PersistentVolumeClaim

@@ -1,12 +1,13 @@
 /** A tenant may list a kind only in its own namespaces, or not at all. This module reads that much, and tracks the rest. */
 import { CodedError, formatList, messageOf, pushAll } from "@bulrush/base";
+import { docsLink } from "@bulrush/base/docs";
 import { type DatastoreWriter, listStored, type StoredResource } from "@bulrush/datastore";
 import { CALICO_V3, type KindInfo } from "@bulrush/model";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 import { kubernetesSettings, openKube, request } from "./connection.ts";
 
-export const TENANT_GUIDE = "docs/how-to/tenants.md";
+export const TENANT_GUIDE: string = docsLink("how-to/tenants.md");
 /** Distinguishes the kind from Kubernetes' NetworkPolicy in {@link Unread.kinds}. */
 export const CALICO_POLICY = "Calico NetworkPolicy";
 /** Without these kinds, nothing can be said about a namespace. */

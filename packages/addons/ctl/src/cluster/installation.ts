@@ -1,4 +1,5 @@
 import { hasCode } from "@bulrush/base";
+import { docsLink } from "@bulrush/base/docs";
 import { contextNamespace, KubeError, type KubeTransport } from "@bulrush/kube";
 import type { V1ClusterRoleBinding, V1Pod } from "@kubernetes/client-node";
 import { installationNamespace } from "../cli/cluster-options.ts";
@@ -80,7 +81,7 @@ export async function findInstallation(args: Arguments, io: CommandIo): Promise<
   const advice =
     refusal === undefined
       ? "Install the chart, select another cluster with --context, or set --bulrush-namespace or --admin."
-      : 'Set --bulrush-namespace, or ask for the rights under "bulrushctl" in docs/reference/rbac.md.';
+      : `Set --bulrush-namespace, or ask for the permissions in ${docsLink("reference/rbac.md#bulrushctl")}`;
   throw inputError(
     `${[`Cannot find Bulrush in the cluster at ${server}:`, ...tried].join("\n  ")}\n${advice}`,
     refusal,

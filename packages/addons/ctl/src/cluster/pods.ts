@@ -1,4 +1,5 @@
 import { pluralize, truncate } from "@bulrush/base";
+import { docsLink } from "@bulrush/base/docs";
 import type { V1ContainerStateTerminated, V1ContainerStatus, V1Pod, V1PodCondition } from "@kubernetes/client-node";
 import { lastLogMessage } from "./log-message.ts";
 import { usageError } from "../errors.ts";
@@ -45,7 +46,7 @@ export function unreadyReason(pod: V1Pod): string {
 export function unreadyRemedy(pod: V1Pod, program: "typha" | "agent" | "manager"): string | undefined {
   const container = unreadyContainer(pod);
   if (lastTermination(container)?.reason === "OOMKilled")
-    return `Raise the Helm value ${program}.resources.limits.memory: see docs/how-to/scale-typha.md#sizing`;
+    return `Raise the Helm value ${program}.resources.limits.memory: see ${docsLink("how-to/scale-typha.md#sizing")}`;
   if (/Image/.test(container?.state?.waiting?.reason ?? ""))
     return "Check the Helm values under image, and that the node can pull from that registry";
   if (unscheduledCondition(pod) !== undefined)

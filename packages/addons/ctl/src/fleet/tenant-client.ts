@@ -57,9 +57,9 @@ export async function tenantClient(namespace: string, args: Arguments, io: Comma
 
 /** Returns the error for a user who can reach the manager neither as a tenant nor through the admin API. */
 export function noAccessError(asTenant: unknown, asAdmin: unknown): Error {
-  const advice = `See ${TENANT_GUIDE} for a tenant's grants.`;
+  const advice = `For a tenant's grants, see ${TENANT_GUIDE}`;
   return inputError(
-    `${messageOf(asTenant)}\n${advice} The admin API is also closed to you: ${messageOf(asAdmin)}`,
+    `${messageOf(asTenant)}\n${advice}\nThe admin API is also closed to you: ${messageOf(asAdmin)}`,
     asTenant,
   );
 }

@@ -2,6 +2,7 @@
  * The claim of the manager's volume. It outlasts the release, and neither its class nor its size can be rolled back, so
  * a hook creates it instead of Helm.
  */
+import { docsLink } from "@bulrush/base/docs";
 import { parseQuantity } from "@bulrush/convert";
 import { CoreV1Api, PatchStrategy, setHeaderOptions } from "@kubernetes/client-node";
 import type { CommandIo } from "../cli/io.ts";
@@ -63,7 +64,7 @@ export async function ensureClaim(io: CommandIo, { namespace, mode, className, s
   const currentClass = claim.spec?.storageClassName;
   if (className !== undefined && currentClass !== undefined && className !== currentClass)
     throw inputError(
-      `manager.storage.className cannot change from ${currentClass}. Delete ${subject} first: see docs/how-to/storage.md#change-the-storage`,
+      `manager.storage.className cannot change from ${currentClass}. Delete ${subject} first: see ${docsLink("how-to/storage.md#change-the-storage")}`,
     );
   const currentSize = claim.spec?.resources?.requests?.["storage"] ?? "0";
   // The API server explains an invalid size.

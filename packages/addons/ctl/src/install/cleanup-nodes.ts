@@ -1,5 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { messageOf } from "@bulrush/base";
+import { docsLink } from "@bulrush/base/docs";
 import type { TypedKubeClient } from "@bulrush/kube/typed-client";
 import {
   AppsV1Api,
@@ -80,7 +81,7 @@ async function run(args: Arguments, io: CommandIo): Promise<number> {
     if (uncleaned.length === 0) return 0;
     await io.err.write(
       `error: Some nodes were not cleaned:\n  ${uncleaned.join("\n  ")}\n` +
-        "They keep the last policy and drop the traffic of new pods. See docs/how-to/uninstall.md#clean-up-nodes-later.\n",
+        `They keep the last policy and drop the traffic of new pods. See ${docsLink("how-to/uninstall.md#clean-up-nodes-later")}\n`,
     );
     return 1;
   } finally {

@@ -9,6 +9,7 @@
  * there being no policy at first, so that the test also works in a namespace that denies traffic by default.
  */
 import { messageOf } from "@bulrush/base";
+import { docsLink } from "@bulrush/base/docs";
 import { TypedKubeClient } from "@bulrush/kube/typed-client";
 import { AppsV1Api, CoreV1Api, NetworkingV1Api, type V1Pod } from "@kubernetes/client-node";
 import type { CommandIo } from "../cli/io.ts";
@@ -92,7 +93,7 @@ export function probeWebhook(
     return {
       summary: "Waiting for the webhook to refuse an invalid policy",
       pending: [
-        "The API server admitted an invalid policy, so it cannot reach Typha's webhook, does not trust its certificate or has the wrong token. See docs/reference/admission.md#verify-the-webhook",
+        `The API server admitted an invalid policy, so it cannot reach Typha's webhook, does not trust its certificate or has the wrong token. See ${docsLink("reference/admission.md#verify-the-webhook")}`,
       ],
     };
   });

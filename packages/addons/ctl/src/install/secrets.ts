@@ -1,6 +1,7 @@
 /** The certificates and the tokens that the chart's hooks create in the cluster, so that no render contains them. */
 import { randomBytes } from "node:crypto";
 import { systemClock } from "@bulrush/base";
+import { docsLink } from "@bulrush/base/docs";
 import {
   AdmissionregistrationV1Api,
   CoreV1Api,
@@ -145,7 +146,7 @@ export async function generateSecrets(io: CommandIo, options: SecretOptions): Pr
       throw inputError(
         `Cannot replace ${foreign.map((name) => store.describe(name)).join(", ")}, which Bulrush did not create. ` +
           `To use your own, ${group.howToProvide}. Otherwise delete them, after any Certificates that cert-manager issues them for: ` +
-          "see docs/how-to/rotate-certificates.md#change-the-source",
+          `see ${docsLink("how-to/rotate-certificates.md#change-the-source")}`,
       );
     const wanted = isUsable ? existing : await group.generate(nowMs);
     for (const [i, name] of group.names.entries()) {

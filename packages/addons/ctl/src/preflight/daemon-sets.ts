@@ -1,4 +1,5 @@
 /** Checks of the DaemonSets in a cluster. They recognize a product by the name of its container. */
+import { docsLink } from "@bulrush/base/docs";
 import { readYamlDocument } from "@bulrush/kube/yaml";
 import { isObject } from "@bulrush/model";
 import type { V1Node } from "@kubernetes/client-node";
@@ -19,7 +20,7 @@ export function checkCalicoNode(containers: readonly NodeContainer[]): readonly 
     daemonSet.metadata?.ownerReferences?.some(({ apiVersion }) => apiVersion.startsWith("operator.tigera.io/"))
       ? warn(
           `The Tigera operator manages ${owner} and reverts edits to it, which would start Felix beside the agent`,
-          "Follow the steps for operator installations in docs/how-to/migrate-from-calico.md",
+          `Follow the steps for operator installations in ${docsLink("how-to/migrate-from-calico.md")}`,
         )
       : pass(`${owner} is not managed by the Tigera operator`),
   );

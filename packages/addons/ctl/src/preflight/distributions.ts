@@ -1,4 +1,5 @@
 /** Recognizes a Kubernetes distribution by its Nodes. The directories follow the chart's files in `values/`. */
+import { docsLink } from "@bulrush/base/docs";
 import type { V1Node } from "@kubernetes/client-node";
 import { fail, type PreflightFinding, orPass, pass, warn } from "./finding.ts";
 import { enforcerFinding } from "./products.ts";
@@ -56,7 +57,7 @@ const DISTRIBUTIONS: readonly Distribution[] = [
     matches: hasVersion("+rke2"),
     enforcer: {
       name: "RKE2's Canal or Calico",
-      disable: "Create the cluster with cni: flannel, or follow docs/how-to/migrate-from-calico.md",
+      disable: `Create the cluster with cni: flannel, or follow ${docsLink("how-to/migrate-from-calico.md")}`,
       evidence: (_, containers) => containers.find(({ container }) => container.name === "calico-node")?.owner,
     },
   },

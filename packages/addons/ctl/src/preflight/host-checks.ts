@@ -1,6 +1,7 @@
 /** Checks of the network namespace in which the command runs. */
 import { release } from "node:os";
 import { messageOf } from "@bulrush/base";
+import { docsLink } from "@bulrush/base/docs";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import {
   attachesToBridge,
@@ -126,7 +127,10 @@ function checkCni(directory: string): readonly PreflightFinding[] {
     PRODUCTS.filter(({ cni, cniTypes }) => cniTypes?.includes(type) && (i === 0 || cni !== "supported")),
   );
   if (findings.length > 0) return findings.map((product) => cniFinding(product, path));
-  return notChecked(`${path} does not start with a known plugin`, "Compare the plugin with docs/reference/cni.md");
+  return notChecked(
+    `${path} does not start with a known plugin`,
+    `Compare the plugin with ${docsLink("reference/cni.md")}`,
+  );
 }
 
 /** Repeats the agent's verdict on the CNI gate, because only the agent has observed the container runtime over time. */
@@ -140,7 +144,9 @@ async function checkGate(settings: FelixConfig): Promise<readonly PreflightFindi
     const cni = components.find(({ name }) => name === "CNI");
     if (cni === undefined) throw new Error("the agent does not manage the CNI gate");
     return [
-      cni.ready === true ? pass(cni.detail) : fail(cni.detail, 'See "CNI problems" in docs/how-to/troubleshooting.md'),
+      cni.ready === true
+        ? pass(cni.detail)
+        : fail(cni.detail, `See ${docsLink("how-to/troubleshooting.md#cni-problems")}`),
     ];
   } catch (error) {
     return notChecked(messageOf(error), "Run the command in the pod of a running agent to check the CNI gate");

@@ -1,4 +1,5 @@
 /** Checks of the stored resources. They report the problems and warnings of `validate` that concern a migration. */
+import { docsLink } from "@bulrush/base/docs";
 import { formatProblem, type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
 import { withStoredTypes } from "@bulrush/datastore";
 import { applyDefaults, CALICO_V3, errorAt, isObject, type Resource, sameValue } from "@bulrush/model";
@@ -16,7 +17,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
     "Add the set's CIDRs as a networks peer (egress), or match the set in a Calico policy (ingress)",
   "reserved-label": "Remove the label, and select the object by another label",
   "address-request-denied": "Label the Namespace if its users may choose pod addresses",
-  "over-budget": "Make the object smaller, or raise the budget; see docs/reference/budgets.md",
+  "over-budget": `Make the object smaller, or raise the budget; see ${docsLink("reference/budgets.md")}`,
   "stored-without-types": "Set spec.types explicitly",
 };
 

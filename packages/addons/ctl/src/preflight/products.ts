@@ -1,3 +1,4 @@
+import { docsLink } from "@bulrush/base/docs";
 import { fail, type PreflightFinding, pass, warn } from "./finding.ts";
 
 /** Another networking product, and the traces that it leaves in a cluster and on a node. */
@@ -88,7 +89,7 @@ export function cniFinding({ name, cni }: Product, evidence: string): PreflightF
   if (cni === "supported") return pass(`${name} is supported (${evidence})`);
   return fail(
     `${name} forwards pod traffic outside nftables, so Bulrush cannot enforce policy (${evidence})`,
-    "Use a CNI plugin that docs/reference/cni.md lists as supported",
+    `Use a supported CNI plugin: see ${docsLink("reference/cni.md")}`,
   );
 }
 

@@ -1,4 +1,5 @@
 /** Checks of Felix's settings. They use the agent's settings loader, and so follow its table. */
+import { docsLink } from "@bulrush/base/docs";
 import {
   type ConfigLayer,
   FELIX_TABLE,
@@ -106,7 +107,10 @@ export function checkSettings(input: ManifestInput, envs: readonly ContainerEnv[
       fail(prefix + message, "Correct the value: an agent does not start with an invalid critical setting"),
     ),
     ...single(warnings).map(({ message }) =>
-      warn(prefix + message, "Confirm that nothing depends on the setting; see docs/reference/configuration.md"),
+      warn(
+        prefix + message,
+        `Confirm that nothing depends on the setting; see ${docsLink("reference/configuration.md")}`,
+      ),
     ),
   ]);
   return orPass(findings, `No ${scopeOf(envs)} has a setting that Bulrush ignores`);

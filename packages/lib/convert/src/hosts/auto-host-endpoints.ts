@@ -3,6 +3,7 @@
  * updates after address ownership, so that they need no writer and have only addresses that their Node owns.
  */
 import { formatList, getOrInsert, setOrDelete } from "@bulrush/base";
+import { docsLink } from "@bulrush/base/docs";
 import {
   AUTO_HOST_ENDPOINTS_ANNOTATION,
   CREATED_BY_LABEL,
@@ -95,7 +96,7 @@ export class AutoHostEndpoints {
     if (nodes.length === 0 || this.#settings.isHonored === false) return [];
     if (!this.#isHonored) {
       const optIn = `kubectl annotate kubecontrollersconfiguration default ${AUTO_HOST_ENDPOINTS_ANNOTATION}=Enabled`;
-      const message = `Ignored until you opt in, because existing global policies could cut off the nodes. See docs/how-to/protect-nodes.md, then run: ${optIn}`;
+      const message = `Ignored until you opt in, because existing global policies could cut off the nodes. Read ${docsLink("how-to/protect-nodes.md")} and then run: ${optIn}`;
       return [settingProblem("autoCreate", message)];
     }
     return this.#settings.templates.flatMap((template) => templateProblems(template, nodes));

@@ -1,5 +1,6 @@
 /** The one definition of a healthy fleet, for Typha's API, the console, `status`, `wait` and `helm test`. */
 import { compareStrings, formatList, pluralize, printable, pushAll } from "@bulrush/base";
+import { docsLink } from "@bulrush/base/docs";
 import { BUILT_IN_TIERS, describeChanges, objectName, STARTUP_TAINT } from "@bulrush/model";
 import { isToolClient, SHADOW_AGENT_INFO, NODE_REPORT_LIMITS, type NodeReport } from "@bulrush/proto";
 import { canMoveTo } from "../limits/connection-limit.ts";
@@ -257,7 +258,7 @@ function discoveryProblems({ replicas, discoveryError, nodes, cluster }: FleetFa
     if (cluster?.readyTyphas === 0)
       remedy = `Run kubectl -n ${cluster.namespace} describe deployment calico-typha, and check its replicas and events`;
     else if (cluster !== undefined)
-      remedy = "Typha has ready pods, so check that you may reach them: see docs/reference/rbac.md#bulrushctl";
+      remedy = `Typha has ready pods, so check that you may reach them: see ${docsLink("reference/rbac.md#bulrushctl")}`;
     return [error("FleetUnknown", "Typha", discoveryError ?? "No Typha responds", remedy)];
   }
   const problems: FleetProblem[] = [];
@@ -305,7 +306,7 @@ function replicaProblems(replica: Replica, hasReadyReplica: boolean): FleetProbl
   const problems = limitProblems(name, report);
   for (const problem of report.status.limits.problems) {
     const message = `Typha ${name} keeps its current limit settings: ${problem}`;
-    const remedy = "Correct the ConfigMap or the settings file: see docs/how-to/scale-typha.md#invalid-settings";
+    const remedy = `Correct the ConfigMap or the settings file: see ${docsLink("how-to/scale-typha.md#invalid-settings")}`;
     problems.push(warning("LimitsNotApplied", name, message, remedy));
   }
   const scalingProblem = report.status.scaling?.problem;
@@ -379,7 +380,7 @@ export function certificateProblems(reported: ReplicaReport["certificates"], now
   return [...certificates.values()].flatMap(({ role, subject, notAfter }) => {
     const leftMs = Date.parse(notAfter) - nowMs;
     const name = `The ${role === "ca" ? "CA" : role} certificate (${subject})`;
-    const remedy = "Renew the certificate, which needs no restart: see docs/how-to/rotate-certificates.md";
+    const remedy = `Renew the certificate, which needs no restart: see ${docsLink("how-to/rotate-certificates.md")}`;
     if (leftMs <= 0) return error("CertificateExpired", subject, `${name} expired at ${notAfter}`, remedy);
     return leftMs < CERTIFICATE_WARNING_MS
       ? warning("CertificateExpiring", subject, `${name} expires at ${notAfter}`, remedy)

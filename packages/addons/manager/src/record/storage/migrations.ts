@@ -1,3 +1,4 @@
+import { docsLink } from "@bulrush/base/docs";
 import { sql } from "kysely";
 import { Migrator } from "kysely/migration";
 import type { Database } from "./database.ts";
@@ -40,7 +41,7 @@ export async function checkSupported(db: Database): Promise<void> {
   if (!(await isTooOld(db))) return;
   throw new Error(
     "the database's format is older than release 0.2.0. Run a manager of 0.2.0 until it has converted the database, " +
-      "or start a new record: see docs/how-to/storage.md#change-the-storage",
+      `or start a new record: see ${docsLink("how-to/storage.md#change-the-storage")}`,
   );
 }
 

@@ -1,5 +1,6 @@
 /** The API server stores a policy in either group, but only one is enforced. This module says so, and finds such policies. */
 import { hasCode } from "@bulrush/base";
+import { docsLink } from "@bulrush/base/docs";
 import type { Problem } from "@bulrush/convert";
 import { type KubeTransport, listPages } from "@bulrush/kube";
 import { KIND_BY_KEY, type Resource } from "@bulrush/model";
@@ -30,7 +31,7 @@ export function notEnforcedMessage(unused: CalicoGroupVersion): string {
   const used = otherGroup(unused);
   return (
     `Objects in ${unused} are not enforced, because this cluster uses ${used}. Change apiVersion to ${used}, ` +
-    "or move the cluster with the chart value crds.apiGroup: see docs/reference/api-groups.md"
+    `or move the cluster with the chart value crds.apiGroup: see ${docsLink("reference/api-groups.md")}`
   );
 }
 
