@@ -1,7 +1,7 @@
 export { type CleanupReporter, cleanKernel } from "./cleanup/clean-kernel.ts";
 export { CNI_NETWORK_NAME } from "./cleanup/host-ports.ts";
 export { type DataplaneConfig, dataplaneConfig } from "./config/dataplane-config.ts";
-export { busiest, readRuleCounters } from "./features/policy/rule-counters.ts";
+export { busiest, readRuleCounters, type RuleCounter } from "./features/policy/rule-counters.ts";
 export type { DriftItem, DriftReport } from "./api/drift-report.ts";
 export { statusDirectory } from "./features/endpoint-status/status-files.ts";
 export type { FlowBatch, ObservedFlow } from "./api/flow-record.ts";

@@ -44,19 +44,18 @@ export function whyIncomplete(
 
 /**
  * Returns what a user must know before trusting the default period, which starts with the present record: that the
- * record is young, or has replaced a lost one. Neither fails a check, because a new install must be usable at once.
+ * record is young, and whether it replaced a lost one. This fails no check, because a new install must be usable at once.
  */
 export function recordWarnings(answer: Pick<FlowRecord, "toMs" | "recordStartMs" | "lostFromMs">): string[] {
   const { toMs, recordStartMs, lostFromMs } = answer;
   if (recordStartMs === undefined) return [];
   const ageMs = Math.max(0, toMs - recordStartMs);
+  if (ageMs >= YOUNG_RECORD_MS) return [];
   const minutes = Math.max(1, Math.round(ageMs / 60_000));
   const age = minutes < 120 ? pluralize(minutes, "minute") : pluralize(Math.round(minutes / 60), "hour");
   if (lostFromMs !== undefined)
     return [`An earlier flow record was lost. The present one covers only ${age}, so it may lack rarer connections`];
-  if (ageMs < YOUNG_RECORD_MS)
-    return [`The flow record covers only ${age}, so it may lack rarer connections, such as those of daily jobs`];
-  return [];
+  return [`The flow record covers only ${age}, so it may lack rarer connections, such as those of daily jobs`];
 }
 
 /** Returns "coverage 99.2%", and names the least covered namespace if it differs. */

@@ -39,7 +39,7 @@ const decision = v.object({
   tier: v.string(),
   policy: doc(v.string(), "KIND/NAMESPACE/NAME, KIND/NAME or profile/NAME. Empty if no policy's rule decided."),
   rule: doc(v.nullable(count), "The zero-based index after conversion."),
-  by: doc(v.string(), 'The cause in words, such as "ingress rule 1 of NetworkPolicy shop/db". Empty if unknown.'),
+  by: doc(v.string(), 'The cause in words, such as "NetworkPolicy shop/db ingress[0]". Empty if unknown.'),
   builtIn: optionalText("The name of the built-in rule that dropped the packets, if no policy denied them."),
   isolatedBy: v.exactOptional(doc(v.array(v.string()), "For a default deny, the policies that select the endpoint.")),
 });

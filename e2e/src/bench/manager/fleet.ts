@@ -86,7 +86,7 @@ export class SimulatedFleet {
         const direction = i < CONNECTIONS_PER_POD / 2 ? "egress" : "ingress";
         const [source, destination] = direction === "egress" ? [own, far] : [far, own];
         const policy = `NetworkPolicy/${peer.namespace}/metrics`;
-        const by = `${direction} rule 1 of NetworkPolicy ${peer.namespace}/metrics`;
+        const by = `NetworkPolicy ${peer.namespace}/metrics ${direction}[0]`;
         flows.push({
           direction,
           source,

@@ -51,8 +51,8 @@ export const REPORTS: LabChecks = {
 async function checkReports(dns: DnsLab, { name, address, result, status }: (typeof CASES)[number]): Promise<void> {
   const isOpen = result === "opened";
   if (isOpen) await dns.eventually(POD, [address], true);
-  const row = new RegExp(`^${POD} +${name}( -> \\S+)? +${address} +\\d+s +.*${status}`, "m");
-  await waitFor(`${name} is listed`, async () => assert.match(await ctl(dns, "debug", "dns"), row));
+  const row = new RegExp(`^${POD} +${name} +${address} +\\d+s +.*${status}`, "m");
+  await waitFor(`${name} is listed`, async () => assert.match(await ctl(dns, "debug", "dns", "-o", "wide"), row));
   const verdict = new RegExp(`^${isOpen ? "allow" : "deny"} .*${status}`, "s");
   for (const to of [name, address]) assert.match(await explain(dns, to, ALLOWED_PORT), verdict);
   if (isOpen) assert.match(await explain(dns, name, 80), /^deny .* -> report\.allowed\.test to /s);
@@ -60,7 +60,17 @@ async function checkReports(dns: DnsLab, { name, address, result, status }: (typ
   // The flow log samples packets, so one attempt may not be enough.
   await waitFor(`the denial of ${name} is logged`, async () => {
     await dns.expect(POD, [address], false, isOpen ? 80 : ALLOWED_PORT);
-    const { out, err } = await runCli(["flows", "--to", address, "--verdict", "deny", "--admin", await managerOf(dns)]);
+    const { out, err } = await runCli([
+      "flows",
+      "-o",
+      "wide",
+      "--to",
+      address,
+      "--verdict",
+      "deny",
+      "--admin",
+      await managerOf(dns),
+    ]);
     assert.match(out, reason, out + err);
   });
 }

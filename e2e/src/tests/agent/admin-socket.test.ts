@@ -113,7 +113,7 @@ labTests(import.meta.filename, () => {
       [destination.address, destination.name, direction, decision.tier, decision.rule],
       [SERVER, "server", "ingress", "default", null],
     );
-    assert.match(ctl("flows"), /world\/stranger-near +world\/server +7002\/TCP +- +deny /);
+    assert.match(ctl("flows"), /world\/stranger-near +world\/server +7002\/TCP +deny /);
   });
 
   test("bulrushctl endpoints lists local endpoints with their policies and programming status", async () => {

@@ -32,7 +32,7 @@ labTests(import.meta.filename, () => {
       [
         ["TIER", "POLICY", "DIRECTION", "RULE", "PACKETS", "BYTES"],
         ["security", "-", "ingress", "End of tier security", "2", "120"],
-        ["security", "gnp/web", "ingress", "rule 0", "3", "180"],
+        ["security", "gnp/web", "ingress", "ingress[0]", "3", "180"],
       ],
     );
     const all = counters("--all", "--json").map((line) => JSON.parse(line) as Record<string, unknown>);

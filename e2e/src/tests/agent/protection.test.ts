@@ -70,7 +70,7 @@ labTests(import.meta.filename, () => {
     assert.match(wait(90).stdout, new RegExp(`; policy can be enforced on ${session.plan.pods.length} pods`));
     assert.match(
       explain(),
-      /^deny .*ingress rule 1 of NetworkPolicy world\/friends-only allows .*; world\/stranger\S* has /s,
+      /^deny .*NetworkPolicy world\/friends-only ingress\[0\] allows .*; world\/stranger\S* has /s,
     );
     assert.doesNotMatch(log(), /Protection problem/);
   });

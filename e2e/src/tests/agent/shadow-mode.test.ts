@@ -148,7 +148,7 @@ labTests(import.meta.filename, () => {
       guardedResources().filter(({ kind }) => kind === "NetworkPolicy"),
     );
     await waitFor("the policy arrives", () => ctl("shadow").status === 1, shadow.whileRunning);
-    const { stdout } = ctl("shadow");
+    const { stdout } = ctl("shadow", "-o", "wide");
     const rest =
       "world/server +tcp +7001 +- +world/server ingress +NetworkPolicy world/friends-only \\(no rule allows it\\)$";
     for (const from of ["world/stranger-near", "10.65.2.12"])

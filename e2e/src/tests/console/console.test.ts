@@ -213,7 +213,7 @@ test("explains a denied connection and updates the verdict after a policy change
   await page.keyboard.press("Enter");
   await page.waitForSelector(".steps");
   assert.match(await text(), /deny\s+shop\/web → shop\/db\s+tcp 5432/);
-  assert.match(await text(), /NetworkPolicy\/shop\/backend-to-db, rule 0[\s\S]*not-matched/);
+  assert.match(await text(), /NetworkPolicy\/shop\/backend-to-db ingress\[0\][\s\S]*not-matched/);
   assert.equal(await page.evaluate("new URLSearchParams(location.hash.split('?')[1]).get('to')"), "shop/db");
   fixture.write("open", [
     {
@@ -223,7 +223,7 @@ test("explains a denied connection and updates the verdict after a policy change
       spec: { order: 1, selector: "app == 'db'", types: ["Ingress"], ingress: [{ action: "Allow" }] },
     },
   ]);
-  await waitForText(page, /allow\s+shop\/web → shop\/db[\s\S]*by Calico NetworkPolicy\/shop\/open, rule 0/);
+  await waitForText(page, /allow\s+shop\/web → shop\/db[\s\S]*by Calico NetworkPolicy\/shop\/open ingress\[0\]/);
 });
 
 test("shows an error when asked to explain an unknown pod", { skip }, async () => {

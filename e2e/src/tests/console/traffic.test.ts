@@ -385,7 +385,7 @@ test("the rule that is offered for a denied flow allows it", { skip }, async (t)
   const metadata = { namespace: "shop", name: "offered" };
   fixture.write("offered", [{ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec }]);
   t.after(() => fixture.write("offered", []));
-  await waitForText(page, /allow\s+shop\/web → shop\/db[\s\S]*ingress rule 1 of NetworkPolicy shop\/offered/);
+  await waitForText(page, /allow\s+shop\/web → shop\/db[\s\S]*NetworkPolicy shop\/offered ingress\[0\]/);
 });
 
 test("a rule is offered only where a NetworkPolicy can allow the flow", { skip }, async (t) => {

@@ -72,7 +72,7 @@ export function shopTraffic(): RecordedFlow[] {
     tier: "platform",
     policy,
     rule: 1,
-    by: `${policy}, rule 1 (tier platform)`,
+    by: `${policy} ingress[1] (tier platform)`,
   } as const;
   return [
     connection("203.0.113.9", "shop/web", 8080),

@@ -5,6 +5,7 @@ import { parseCommandLine, PROGRAM } from "./cli/program.ts";
 import { splitCommand } from "./cli/split-command.ts";
 import { COMMANDS } from "./commands/table.ts";
 import { inputError, isOperational } from "./errors.ts";
+import { writeMessage } from "./output/wrap.ts";
 
 /**
  * Runs a command line (without the program name) and returns the exit code. Usage and input errors are printed to
@@ -42,7 +43,7 @@ export async function main(argv: readonly string[], processIo: ProcessIo): Promi
     if (hasCode(error, "CTL_OUTPUT_CLOSED")) return failure === undefined ? 0 : failureCode;
     if (!isOperational(error)) throw error;
     await io.out.flush().catch(() => {});
-    await io.err.write(`${io.err.style("red", "error:")} ${messageOf(error)}\n`);
+    await writeMessage(io.err, `${io.err.style("red", "error:")} ${messageOf(error)}`);
     if (hasCode(error, "CTL_USAGE")) await io.err.write(`Try ${helpHint(argv)}\n`);
     await io.err.flush();
     return hasCode(error, "CTL_USAGE") ? 2 : failureCode;

@@ -31,6 +31,6 @@ export interface DeniedConnection {
   readonly endpoint?: string;
   /** The direction of the deciding rule at `endpoint`. Absent if the rule is not part of a policy, tier or profile. */
   readonly direction?: "ingress" | "egress";
-  /** The deciding rule, such as "gnp/base rule 0", "NetworkPolicy shop/db (no rule allows it)" or "Unknown interface". */
+  /** The deciding rule, such as "gnp/base ingress[0]", "NetworkPolicy shop/db (no rule allows it)" or "Unknown interface". */
   readonly by: string;
 }

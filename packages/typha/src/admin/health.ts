@@ -1,4 +1,4 @@
-import type { CancelTimer, Clock } from "@bulrush/base";
+import { type CancelTimer, type Clock, formatList } from "@bulrush/base";
 import { formatTimestamp } from "@bulrush/model";
 import type { HealthAggregator, HealthReporter } from "@bulrush/runtime";
 import type { Pipeline } from "../pipeline/pipeline.ts";
@@ -90,8 +90,8 @@ export class TyphaHealth {
       .flatMap(({ kind, upstreamAgeMs = ageMs }) => (upstreamAgeMs > staleAfterMs ? kind : []));
     const stale =
       silent.length > 0
-        ? `stale: no response from the datastore for ${Math.round(ageMs / 1000)} s (kinds: ${silent.join(", ")})`
-        : `stale: a watch has stopped delivering changes (kinds: ${hung.join(", ")})`;
+        ? `stale: no response from the datastore for ${Math.round(ageMs / 1000)} s (kinds: ${formatList(silent, 3)})`
+        : `stale: a watch has stopped delivering changes (kinds: ${formatList(hung, 3)})`;
     return { ready: false, detail: [stale, ...pipeline.kindProblems()].join("; ") };
   }
 }

@@ -1,5 +1,6 @@
 import { compareStrings, getOrInsert } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
+import { ruleLabelIn } from "@bulrush/verdict";
 import { intersectionOf, isAllTraffic, type Traffic, unionOf } from "../classes/traffic-set.ts";
 import type { AnalyzedCluster } from "../peers/cluster.ts";
 import { isClusterDns } from "../peers/cluster-dns.ts";
@@ -10,8 +11,6 @@ import type { Difference } from "../peers/search.ts";
 import type { ChangedTraffic, Comparison, FlowChange, SideChange } from "./comparison.ts";
 import { sideChanges } from "./side-changes.ts";
 
-/** Matches a decision that a rule made. */
-const RULE = /\brule \d/;
 const DNS_QUERY: Traffic = { protocol: "udp", ports: [{ first: 53, last: 53 }] };
 
 /** A {@link FlowChange} under construction. */
@@ -142,14 +141,14 @@ function causesOf({ source, destination }: Difference, sides: readonly SideChang
   const unmatched = [source, destination].filter(({ end }) => end.versions.includes(undefined));
   if (unmatched.length > 0) {
     // The pods that admit a new client may be missing from the input, as those of a database operator are.
-    const grants = sides.filter(({ side, after }) => side === "ingress" && RULE.test(after.by));
+    const grants = sides.filter(({ side, after }) => side === "ingress" && ruleLabelIn(after.by) !== undefined);
     const newGrants = source.end.versions[0] === undefined ? grants : [];
     return [...unmatched.map(({ end }) => end.name), ...newGrants.map(({ after }) => `${source.end.name} ${after.by}`)];
   }
   const rules = sides
     .filter(({ before, after }) => before.verdict !== after.verdict)
     .flatMap(({ before, after }) => [before, after])
-    .filter(({ verdict, by }) => verdict === "allow" || RULE.test(by));
+    .filter(({ verdict, by }) => verdict === "allow" || ruleLabelIn(by) !== undefined);
   return rules.length > 0 ? rules.map(({ by }) => by) : [JSON.stringify(sides)];
 }
 

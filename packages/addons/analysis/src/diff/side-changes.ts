@@ -1,3 +1,4 @@
+import type { Direction } from "@bulrush/model";
 import { decidedBy, type FlowVerdict, type Outcome } from "@bulrush/verdict";
 import { isPossibleHost } from "../peers/open-state.ts";
 import type { SideChange, SideDecision } from "./comparison.ts";
@@ -20,16 +21,16 @@ const ABSENT: SideDecision = { verdict: "absent", by: "" };
 
 function sidesOf({ egress, ingress, hosts = [] }: Partial<FlowVerdict> = {}): ReadonlyMap<string, SideDecision> {
   const out = new Map<string, SideDecision>();
-  const add = (side: string, outcome: Outcome | undefined): void => {
+  const add = (side: string, direction: Direction, outcome: Outcome | undefined): void => {
     if (outcome === undefined) return;
-    const decider = decidedBy(outcome);
+    const decider = decidedBy(outcome, direction);
     out.set(side, { verdict: outcome.verdict, by: decider === "" ? `a built-in rule (${outcome.why})` : decider });
   };
-  add("egress", egress);
-  add("ingress", ingress);
+  add("egress", "egress", egress);
+  add("ingress", "ingress", ingress);
   for (const host of hosts) {
     const place = isPossibleHost(host.endpoint) ? "the host endpoint" : `host endpoint ${host.endpoint}`;
-    add(`${host.direction} (${host.stage}) at ${place}`, host);
+    add(`${host.direction} (${host.stage}) at ${place}`, host.direction, host);
   }
   return out;
 }

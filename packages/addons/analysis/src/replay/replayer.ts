@@ -257,7 +257,7 @@ export function isDenyingStage({ result }: Stage): boolean {
 /** Returns "ingress denied by NetworkPolicy shop/db (no rule allows it)". */
 export function causeOf({ direction, result }: Stage): string {
   const where = "endpoint" in result ? ` at host endpoint ${result.endpoint}` : "";
-  const by = decidedBy(result);
+  const by = decidedBy(result, direction);
   return `${direction}${where} denied${by === "" ? `: ${result.why}` : ` by ${by}`}`;
 }
 

@@ -63,7 +63,10 @@ export function policyYaml(policy: DraftPolicy, namespace: string): string {
     .flatMap(({ specs }) => specs)
     .flatMap((spec) => [listInField(spec, "from"), listInField(spec, "to")]);
   for (const list of peerLists) {
-    if (list.length > 1) block(list);
+    // A peer with a namespace selector and a pod selector is too long for one line.
+    const longPeers = list.filter((peer) => Object.keys(objectAt(peer)).length > 1);
+    for (const peer of longPeers) block(peer);
+    if (list.length > 1 || longPeers.length > 0) block(list);
   }
   const { ingress: _ingress, egress: _egress, ...keptFields } = objectAt(existing?.spec);
   const withRules = sections.filter(({ specs }) => specs.length > 0);

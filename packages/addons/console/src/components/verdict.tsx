@@ -50,23 +50,31 @@ function Verdict({ flow, verdict }: { readonly flow: FlowInput; readonly verdict
         </p>
       )}
       <div class="columns">
-        <Side title={`Egress of ${flow.from}`} side={verdict.egress} />
-        <Side title={`Ingress of ${flow.to}`} side={verdict.ingress} />
+        <Side title={`Egress of ${flow.from}`} direction="egress" side={verdict.egress} />
+        <Side title={`Ingress of ${flow.to}`} direction="ingress" side={verdict.ingress} />
       </div>
       {(verdict.hosts ?? []).map((host, i) => (
-        <Side key={i} title={`Host endpoint ${host.endpoint}, ${host.direction}, ${host.stage}`} side={host} />
+        <Side
+          key={i}
+          title={`Host endpoint ${host.endpoint}, ${host.direction}, ${host.stage}`}
+          direction={host.direction}
+          side={host}
+        />
       ))}
     </section>
   );
 }
 
+type Direction = HostVerdict["direction"];
+
 interface SideProps {
   readonly title: string;
+  readonly direction: Direction;
   readonly side: (Omit<SideVerdict, "verdict"> & Pick<HostVerdict, "verdict">) | undefined;
 }
 
 /** Renders the evaluation at a workload or at one stage of a host endpoint. */
-function Side({ title, side }: SideProps): JSX.Element {
+function Side({ title, direction, side }: SideProps): JSX.Element {
   return (
     <article>
       <h3>{title}</h3>
@@ -75,7 +83,7 @@ function Side({ title, side }: SideProps): JSX.Element {
       ) : (
         <>
           <p>
-            <Decided outcome={side} />
+            <Decided direction={direction} outcome={side} />
           </p>
           <p>{side.why}</p>
           {side.missingRule !== undefined && (
@@ -85,15 +93,15 @@ function Side({ title, side }: SideProps): JSX.Element {
           )}
           {side.next !== undefined && side.missingRule === undefined && (
             <p class="dim">
-              Without this match: <Decided outcome={side.next} />: {side.next.why}
+              Without this match: <Decided direction={direction} outcome={side.next} />: {side.next.why}
             </p>
           )}
           {side.staged !== undefined && (
             <p class="dim">
-              With the staged policies: <Decided outcome={side.staged} />: {side.staged.why}
+              With the staged policies: <Decided direction={direction} outcome={side.staged} />: {side.staged.why}
             </p>
           )}
-          <Steps steps={side.steps} />
+          <Steps direction={direction} steps={side.steps} />
           {side.unselected !== undefined && side.unselected.length > 0 && (
             <details>
               <summary>
@@ -115,13 +123,19 @@ function Side({ title, side }: SideProps): JSX.Element {
   );
 }
 
-function Steps({ steps }: { readonly steps: readonly ExplainStep[] }): JSX.Element {
+function Steps({
+  direction,
+  steps,
+}: {
+  readonly direction: Direction;
+  readonly steps: readonly ExplainStep[];
+}): JSX.Element {
   return (
     <ol class="steps">
       {steps.map((step, i) => (
         <li key={i} class={step.outcome}>
           <span class="name">
-            <PolicyLink policy={step.policy}>{decidedBy(step) || "end of evaluation"}</PolicyLink>
+            <PolicyLink policy={step.policy}>{decidedBy(step, direction) || "end of evaluation"}</PolicyLink>
           </span>{" "}
           <span class={`tag ${toneOf(step.action)}`}>
             {step.action === "none" ? step.outcome : `${step.outcome}: ${step.action}`}
@@ -148,9 +162,17 @@ export function DecisionView({
   );
 }
 
-function Decided({ outcome }: { readonly outcome: Outcome & Pick<SideVerdict, "isolatedBy"> }): JSX.Element {
+function Decided({
+  direction,
+  outcome,
+}: {
+  readonly direction: Direction;
+  readonly outcome: Outcome & Pick<SideVerdict, "isolatedBy">;
+}): JSX.Element {
   const isolating = outcome.by !== undefined && outcome.isolatedBy?.length === 1 ? outcome.isolatedBy[0] : undefined;
-  return <DecisionView verdict={outcome.verdict} by={decidedBy(outcome)} policy={isolating ?? outcome.policy} />;
+  return (
+    <DecisionView verdict={outcome.verdict} by={decidedBy(outcome, direction)} policy={isolating ?? outcome.policy} />
+  );
 }
 
 /** Links to a policy's entry on the Policies page. Profiles and default actions have no entry. */

@@ -129,7 +129,7 @@ function UnreachedSide({ flow }: { readonly flow: RecordedFlow }): JSX.Element {
   const result = useGraph("explain", toInput(flow)).value?.result;
   const side = result?.ok ? result.explanations[0]?.verdict.ingress : undefined;
   if (side === undefined) return <p class="dim">The destination's ingress policy must also allow it.</p>;
-  const decision = { ...side, by: decidedBy(side) };
+  const decision = { ...side, by: decidedBy(side, "ingress") };
   return (
     <>
       <p>

@@ -174,7 +174,7 @@ describe("explain --agent", () => {
     const { code, out } = await runCli(["explain", "--agent", "--socket", SOCKET, ...flow]);
     assert.equal(code, 0);
     assert.match(out, /^deny {2}10\.0\.0\.1 -> shop\/db {2}TCP 80$/m);
-    assert.match(out, /^ingress: deny by NetworkPolicy\/shop\/p, rule 2 \(tier default\)$/m);
+    assert.match(out, /^ingress: deny by NetworkPolicy\/shop\/p ingress\[2\] \(tier default\)$/m);
     assert.match(out, /^note: The kernel may not enforce this policy yet$/m);
     const json = await runCli(["explain", "--agent", "--socket", SOCKET, ...flow, "-o", "json"]);
     assert.deepEqual(JSON.parse(json.out), { verdict: "deny", ingress, notes: verdict.notes });

@@ -21,6 +21,7 @@ import {
   reportProblems,
 } from "../input/manifests.ts";
 import { withOutputFormat } from "../output/format.ts";
+import { wrapLine } from "../output/wrap.ts";
 import { findPoolConflicts } from "../store/conflicts.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { namedFor } from "../store/exportable.ts";
@@ -115,7 +116,7 @@ export const apply: Command = withOutputFormat({
       await io.out.flush();
       if (permanent.size > 0)
         await io.err.write(
-          `These changes have no deadline, and a rollback keeps them: ${formatList([...permanent])}.\n`,
+          `${wrapLine(`These changes have no deadline, and a rollback keeps them: ${formatList([...permanent])}.`)}\n`,
         );
       await io.err.write(
         unconfirmed.size === 0

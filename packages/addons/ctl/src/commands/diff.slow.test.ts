@@ -38,7 +38,7 @@ test("diff prints the changed flows with their deciding rules and exits with 1",
   const path = manifest("opened", dbPolicy(5432, 9187, 9188));
   const { code, out, err } = await runCli(["diff", "--against", SHOP, "-f", path]);
   assert.deepEqual([code, err], [1, ""]);
-  const rule = (number: number): string => `ingress rule ${number + 1} of NetworkPolicy shop/db-only-from-web`;
+  const rule = (number: number): string => `NetworkPolicy shop/db-only-from-web ingress[${number}]`;
   assert.equal(
     out.replace(/ \(\d+ flows evaluated.*\n/, "\n"),
     `+ deny -> allow  shop/web -> shop/db  TCP 9187-9188
@@ -178,7 +178,7 @@ test("diff detects changes at host endpoints", async () => {
   assert.match(out, /-> hostendpoint:node-1\/all {2}TCP 23$/m);
   assert.match(
     out,
-    /ingress \(normal\) at host endpoint node-1\/all: was allow by .*rule 0 .*; now deny by GlobalNetworkPolicy\/no-ssh, rule 0/,
+    /ingress \(normal\) at host endpoint node-1\/all: was allow by .* ingress\[0\] .*; now deny by GlobalNetworkPolicy\/no-ssh ingress\[0\]/,
   );
 });
 

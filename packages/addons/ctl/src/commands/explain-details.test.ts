@@ -104,7 +104,7 @@ test("explain shows the next deciding rule, the staged verdict and the policies 
   assert.match(out, /^ {2}without it: deny by the end of tier default$/m);
   assert.match(
     out,
-    /^ {2}with staged policies enforced: deny by StagedNetworkPolicy\/shop\/closed, rule 0 \(tier default\)$/m,
+    /^ {2}with staged policies enforced: deny by StagedNetworkPolicy\/shop\/closed ingress\[0\] \(tier default\)$/m,
   );
   assert.match(out, /^with staged policies enforced: changes to deny$/m);
   const steps = await runCli(["explain", ...flow, "--steps"]);

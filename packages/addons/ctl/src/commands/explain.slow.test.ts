@@ -99,10 +99,10 @@ test("explain prints the deciding rule as text, and each evaluation step with --
   const { code, out } = await runCli(argv);
   assert.equal(code, 0);
   assert.match(out, /^deny {2}other\/guest -> shop\/db {2}TCP 5432\n/);
-  assert.match(out, /^egress: allow by GlobalNetworkPolicy\/no-metadata, rule 1 \(tier default\)$/m);
+  assert.match(out, /^egress: allow by GlobalNetworkPolicy\/no-metadata egress\[1\] \(tier default\)$/m);
   assert.match(out, /^ingress: deny by NetworkPolicy shop\/db-only-from-web \(no rule allows it\)$/m);
   const { out: steps } = await runCli([...argv, "--steps"]);
-  assert.match(steps, /^ {4}ingress rule 1 of NetworkPolicy shop\/db-only-from-web: not-matched: /m);
+  assert.match(steps, /^ {4}NetworkPolicy shop\/db-only-from-web ingress\[0\]: not-matched: /m);
 });
 
 test("explain reports why a source is not a known workload endpoint", async () => {

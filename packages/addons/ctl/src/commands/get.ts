@@ -7,6 +7,7 @@ import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError, usageError } from "../errors.ts";
 import { RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
 import { printItems, printValue, withOutputFormat } from "../output/format.ts";
+import { isTableFormat, type TableFormat } from "../output/table.ts";
 import { toExportable } from "../store/exportable.ts";
 import { parseLabelFilter } from "../store/label-filter.ts";
 import { listResources } from "../store/list-resources.ts";
@@ -34,7 +35,7 @@ export const get: Command = withOutputFormat({
     },
     { name: "export", doc: "Omit the fields that the datastore manages, so the output can be applied elsewhere." },
   ],
-  formats: ["text", "json", "ndjson", "yaml", "name"],
+  formats: ["text", "wide", "json", "ndjson", "yaml", "name"],
   examples: [
     { description: "List the policies in all namespaces", command: "bulrushctl get networkpolicies -A" },
     { description: "Print a policy as YAML", command: "bulrushctl get np web -n shop -o yaml" },
@@ -56,7 +57,7 @@ export const get: Command = withOutputFormat({
       return args.has("export") ? found.map((resource) => toExportable(resource, writer.type)) : found;
     });
     const resources = all.filter(({ metadata }) => filter(metadata.labels ?? {}));
-    if (format === "text" || format === "name") {
+    if (isTableFormat(format) || format === "name") {
       await print(resources, format, args.has("all-namespaces"), io);
       const hint = types.length === 1 && types[0] !== undefined ? otherGroupsHint(types[0]) : "";
       if (resources.length === 0 && readErrors.size === 0) await io.err.write(`No resources found${hint}\n`);
@@ -92,7 +93,7 @@ async function getNamed(
 
 async function print(
   resources: readonly Resource[],
-  format: "text" | "name",
+  format: TableFormat | "name",
   allNamespaces: boolean,
   io: CommandIo,
 ): Promise<void> {
@@ -104,7 +105,7 @@ async function print(
         await io.out.write(`${type}/${withNamespace ? `${namespace}/` : ""}${name}\n`);
     } else {
       if (byType.size > 1) await io.out.write(`${i === 0 ? "" : "\n"}${io.out.style("dim", `# ${type}`)}\n`);
-      await printResourceTable(io.out, ofType, withNamespace);
+      await printResourceTable(io, format, ofType, withNamespace);
     }
   }
 }

@@ -27,17 +27,17 @@ test("rules prints the source location of each rule number", async () => {
     .trimEnd()
     .split("\n")
     .map((line) => line.split(/ {2,}/));
-  assert.deepEqual(rows[0], ["POLICY", "DIRECTION", "RULE", "ACTION", "PROTOCOL", "SOURCE"]);
+  assert.deepEqual(rows[0], ["POLICY", "RULE", "NUMBER", "ACTION", "PROTOCOL", "FILE"]);
   const db = "KubernetesNetworkPolicy/shop/db";
   assert.deepEqual(
     rows.slice(1).sort((a, b) => `${a[0]} ${a[2]}`.localeCompare(`${b[0]} ${b[2]}`)),
     [
-      ["GlobalNetworkPolicy/guard", "egress", "0", "pass", "any", "-:12, spec.egress[0]"],
-      [db, "ingress", "0", "allow", "tcp", "-:2, spec.ingress[0]"],
-      [db, "ingress", "1", "allow", "tcp", "-:2, spec.ingress[1].from[0]"],
-      [db, "ingress", "2", "allow", "tcp", "-:2, spec.ingress[1].from[1]"],
-      [db, "ingress", "3", "allow", "udp", "-:2, spec.ingress[1].from[0]"],
-      [db, "ingress", "4", "allow", "udp", "-:2, spec.ingress[1].from[1]"],
+      ["GlobalNetworkPolicy/guard", "egress[0]", "#0", "pass", "any", "-:12"],
+      [db, "ingress[0]", "#0", "allow", "tcp", "-:2"],
+      [db, "ingress[1].from[0]", "#1", "allow", "tcp", "-:2"],
+      [db, "ingress[1].from[1]", "#2", "allow", "tcp", "-:2"],
+      [db, "ingress[1].from[0]", "#3", "allow", "udp", "-:2"],
+      [db, "ingress[1].from[1]", "#4", "allow", "udp", "-:2"],
     ],
   );
 });

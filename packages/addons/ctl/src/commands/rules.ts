@@ -4,19 +4,33 @@ import { policyKeyOf } from "@bulrush/model";
 import { policyName } from "@bulrush/verdict";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { reportWarnings } from "../cli/report.ts";
+import { reportNotes, reportWarnings } from "../cli/report.ts";
 import { unreadWarnings } from "../cluster/access.ts";
 import { inputError, usageError } from "../errors.ts";
-import { sourceText } from "../flow/print-verdict.ts";
-import { policyIdOf, type SourcedRule, sourcedRules } from "../flow/rule-source.ts";
-import { minCoverage, readRecordedFlows, RECORD_OPTIONS, reportCoverage } from "../flows/read-record.ts";
+import { policyIdOf, type RuleSource, type SourcedRule, sourcedRules } from "../flow/rule-source.ts";
+import {
+  defaultPeriodWarnings,
+  minCoverage,
+  readRecordedFlows,
+  RECORD_OPTIONS,
+  reportCoverage,
+} from "../flows/read-record.ts";
 import { ruleUsage } from "../flows/unused-rules.ts";
 import { readAnalysisState } from "../input/repository.ts";
 import { readStateWithResources, STATE_OPTIONS } from "../input/cluster-state.ts";
 import { printItems, type StructuredFormat, withOutputFormat } from "../output/format.ts";
+import { isTableFormat, printTable, type Table, type TableFormat } from "../output/table.ts";
 import { listVisiblePolicies } from "../store/visible-policies.ts";
-import { printRows } from "../store/print-table.ts";
 import { withWriter } from "../store/with-writer.ts";
+
+const RULES: Table = {
+  titles: ["POLICY", "RULE", "NUMBER", "ACTION", "PROTOCOL", "FILE"],
+  optional: ["ACTION", "FILE", "PROTOCOL"],
+};
+const UNUSED_RULES: Table = {
+  titles: ["POLICY", "RULE", "ACTION", "STATUS", "FILE", "REASON"],
+  wideOnly: ["FILE", "REASON"],
+};
 
 export const rules: Command = withOutputFormat({
   usage: [
@@ -24,9 +38,9 @@ export const rules: Command = withOutputFormat({
     "rules --unused [-n NAMESPACE] [--since TIME] [POLICY...] [-o FORMAT]",
   ],
   description: [
-    "Map rule numbers to the manifest fields that define them. Counters, flow logs, metrics, nftables comments and the JSON output of explain number a policy's converted rules from 0 in each direction. A Kubernetes rule expands to one rule per protocol and peer, so these numbers can differ from positions in the manifest.",
+    "Map rule numbers to the manifest fields that define them. Text output names a rule by its position in the manifest, such as ingress[0]. Counters, flow logs, metrics, nftables comments and JSON output number a policy's converted rules from 0 in each direction. A Kubernetes rule expands to one rule per protocol and peer, so these numbers can differ from positions in the manifest.",
     "POLICY is a policy name as counters prints it, or its trailing segments. Default: all policies. The rules of an invalid policy's fail-closed fallback may have no source.",
-    "With --unused, replay the flow record against the current policies, or those of -f, and list the rules that no flow matches. A rule that the record cannot judge is listed as unknown. -n selects the policies of one namespace.",
+    "With --unused, replay the flow record against the current policies, or those of -f, and list the rules that no flow matches. A rule that the record cannot judge is listed as unknown, and -o wide adds the reason to its row. -n selects the policies of one namespace.",
   ],
   hasPositionals: true,
   options: [
@@ -34,7 +48,7 @@ export const rules: Command = withOutputFormat({
     { name: "unused", doc: "List the rules that no recorded flow matches." },
     ...RECORD_OPTIONS,
   ],
-  formats: ["text", "json", "ndjson", "yaml"],
+  formats: ["text", "wide", "json", "ndjson", "yaml"],
   examples: [
     {
       description: "Find the source of a rule number shown by counters",
@@ -50,13 +64,13 @@ export const rules: Command = withOutputFormat({
     const shown = selectPolicies(await readPolicies(args, io), args.positionals);
     const rows = shown.flatMap(([policy, manifest]) => sourcedRules(manifest).map((rule) => ({ policy, ...rule })));
     const items = rows.map(({ source, ...rule }) => ({ ...rule, ...source }));
-    if (format !== "text") await printItems(io.out, format, items);
-    else await printRows(io.out, ["POLICY", "DIRECTION", "RULE", "ACTION", "PROTOCOL", "SOURCE"], rows.map(cellsOf));
+    if (!isTableFormat(format)) await printItems(io.out, format, items);
+    else await printTable(io, format, RULES, rows.map(cellsOf));
     return 0;
   },
 });
 
-async function printUnused(args: Arguments, io: CommandIo, format: "text" | StructuredFormat): Promise<number> {
+async function printUnused(args: Arguments, io: CommandIo, format: TableFormat | StructuredFormat): Promise<number> {
   const namespace = args.has("all-namespaces") ? undefined : args.get("namespace");
   const record = await readRecordedFlows(args, io, namespace === undefined ? {} : { namespaces: [namespace] });
   const { resources, updates, unread } = await readStateWithResources(args, io);
@@ -68,10 +82,20 @@ async function printUnused(args: Arguments, io: CommandIo, format: "text" | Stru
   const usage = ruleUsage(selectPolicies(manifests, args.positionals), updates, record, minCoverage(args));
   const { used = [], unused = [], unknown = [] } = Object.groupBy(usage, ({ status }) => status);
   const rows = [...unused, ...unknown];
-  const cells = rows.map((row) => [policyName(row.policy), sourceText(row), row.action, row.status, row.reason ?? "-"]);
-  if (format !== "text") await printItems(io.out, format, rows);
-  else if (rows.length > 0) await printRows(io.out, ["POLICY", "RULE", "ACTION", "STATUS", "REASON"], cells);
+  const cells = rows.map((row) => [
+    policyName(row.policy),
+    ruleText(row),
+    row.action,
+    row.status,
+    fileText(row),
+    row.reason ?? "-",
+  ]);
+  if (!isTableFormat(format)) await printItems(io.out, format, rows);
+  else if (rows.length > 0) await printTable(io, format, UNUSED_RULES, cells);
   await reportCoverage(record, args, io);
+  const reasons = new Set(unknown.map(({ reason }) => `A rule is unknown because ${reason}`));
+  if (format === "text") await reportNotes(reasons, io);
+  if (unused.length > 0) await reportWarnings(defaultPeriodWarnings(record, args), io);
   const counts = `${used.length} used, ${unused.length} unused, ${unknown.length} unknown`;
   await io.err.write(`${pluralize(usage.length, "rule")}: ${counts}.\n`);
   return 0;
@@ -89,7 +113,16 @@ function selectPolicies(
 }
 
 function cellsOf({ policy, direction, rule, action, protocol, source }: SourcedRule & { policy: string }): string[] {
-  return [policy, direction, String(rule), action, protocol || "any", source ? sourceText(source) : "-"];
+  const position = source ? ruleText(source) : direction;
+  return [policy, position, `#${rule}`, action, protocol || "any", source ? fileText(source) : "-"];
+}
+
+function ruleText({ field }: RuleSource): string {
+  return field.replace(/^spec\./, "");
+}
+
+function fileText({ file = "-", line }: RuleSource): string {
+  return line === undefined ? file : `${file}:${line}`;
 }
 
 /** Matches a full policy name or its trailing segments: "shop/db" matches "KubernetesNetworkPolicy/shop/db". */

@@ -41,14 +41,14 @@ test("test prints the expected verdict, actual verdict and deciding rule of a fa
         + actual   ingress: deny
         - expected ingress by: shop/db-only-from-web
         + actual   ingress by: NetworkPolicy shop/db-only-from-web (no rule allows it)
-        egress: allow by GlobalNetworkPolicy/no-metadata, rule 1 (tier default)
-          GlobalNetworkPolicy/no-metadata rule 1 allows it
+        egress: allow by GlobalNetworkPolicy/no-metadata egress[1] (tier default)
+          GlobalNetworkPolicy/no-metadata egress[1] allows it
           defined at ${join(TESTS, "../shop/policy.yaml")}:12, spec.egress[1]
           without it: deny by the end of tier default
         ingress: deny by NetworkPolicy shop/db-only-from-web (no rule allows it)
           shop/db is isolated for ingress by NetworkPolicy shop/db-only-from-web, and no ingress rule allows this flow
           NetworkPolicy shop/db-only-from-web selects it at ${join(TESTS, "../shop/policy.yaml")}:2, spec.podSelector
-          ingress rule 1 of NetworkPolicy shop/db-only-from-web allows TCP port 5432, but only from pods with app=web in namespace shop; other/guest is in namespace other and has app=guest
+          NetworkPolicy shop/db-only-from-web ingress[0] allows TCP port 5432, but only from pods with app=web in namespace shop; other/guest is in namespace other and has app=guest
           to allow it, add this rule to a NetworkPolicy that selects the pod:
             - {from: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: other}}, podSelector: {matchLabels: {app: guest}}}], ports: [{protocol: TCP, port: 5432}]}
 FAIL  an unknown pod
@@ -114,13 +114,20 @@ const EXPECTATION_CASES: readonly (readonly [expectation: string, passes: boolea
   ["by: shop/db-only-from-web", true],
   ["by: db-only-from-web", true],
   ["by: only-from-web", false],
+  ['by: "shop/db-only-from-web ingress[0]"', true],
+  ['by: "shop/db-only-from-web ingress[1]"', false],
+  ['by: "shop/db-only-from-web egress[0]"', false],
+  ['by: "GlobalNetworkPolicy/no-metadata egress[1] (tier default)"', true],
+  // The notation of version 0.2
+  ['by: "ingress rule 1 of NetworkPolicy shop/db-only-from-web"', true],
+  ['by: "ingress rule 2 of NetworkPolicy shop/db-only-from-web"', false],
   ['by: "shop/db-only-from-web, rule 0"', true],
   ['by: "shop/db-only-from-web, rule 1"', false],
   ['by: "GlobalNetworkPolicy/no-metadata, rule 1 (tier default)"', true],
   ['by: "GlobalNetworkPolicy/no-metadata, rule 1 (tier security)"', false],
   ['by: "shop/db-only-from-web (tier default)"', true],
   ['by: "shop/db-only-from-web (tier defaul)"', false],
-  ['ingress: { by: "db-only-from-web, rule 0 (tier platform)" }', false],
+  ['ingress: { by: "db-only-from-web ingress[0] (tier platform)" }', false],
   ["by: tier default", false],
   ["egress: allow", true],
   ["egress: deny", false],

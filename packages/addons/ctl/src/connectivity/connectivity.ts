@@ -12,7 +12,7 @@ import { explainerFor } from "../flow/explain-input.ts";
 import { analysisInput, isHostPod, readSelectedState, STATE_OPTIONS } from "../input/cluster-state.ts";
 import { summarizeInvalid } from "../input/manifests.ts";
 import { printValue, withOutputFormat } from "../output/format.ts";
-import { printRows } from "../store/print-table.ts";
+import { isTableFormat, printTable, type TableFormat } from "../output/table.ts";
 import { connectionLabels } from "./labels.ts";
 import { connectivityMermaid, MERMAID_LIMITS } from "./mermaid.ts";
 
@@ -54,7 +54,7 @@ export const connectivity: Command = withOutputFormat({
       doc: `Maximum number of evaluation steps. Default: ${CONNECTIVITY_LIMITS.maxSteps}.`,
     },
   ],
-  formats: ["text", "json", "yaml", "mermaid"],
+  formats: ["text", "wide", "json", "yaml", "mermaid"],
   examples: [
     { description: "List what a repository allows", command: "bulrushctl connectivity -f manifests/" },
     { description: "List who may reach a database", command: "bulrushctl connectivity --live --to shop/db" },
@@ -76,7 +76,7 @@ export const connectivity: Command = withOutputFormat({
       ...computed.incomplete,
     ];
     const result = { ...computed, incomplete };
-    if (format === "text") await printTable(result, io);
+    if (isTableFormat(format)) await printConnections(result, format, io);
     else if (format === "mermaid") await printMermaid(result, io);
     else await printValue(io.out, format, result);
     for (const reason of incomplete) await io.err.write(`${io.err.style("yellow", "incomplete:")} ${reason}\n`);
@@ -122,11 +122,11 @@ function requireWorkloads(
   if (empty !== undefined) throw inputError(`Namespace "${empty}" has no workloads${spellingHint(empty, populated)}`);
 }
 
-async function printTable(result: Listing, { out, err }: CommandIo): Promise<void> {
+async function printConnections(result: Listing, format: TableFormat, io: CommandIo): Promise<void> {
   const labels = connectionLabels(result);
   const rows = result.connections.map(({ from, to }, i) => [from, to, labels[i] ?? ""]);
-  if (rows.length > 0) await printRows(out, ["FROM", "TO", "TRAFFIC"], rows);
-  else if (result.incomplete.length === 0) await err.write("No connections are allowed.\n");
+  if (rows.length > 0) await printTable(io, format, { titles: ["FROM", "TO", "TRAFFIC"] }, rows);
+  else if (result.incomplete.length === 0) await io.err.write("No connections are allowed.\n");
 }
 
 async function printMermaid(result: Listing, { out, err }: CommandIo): Promise<void> {

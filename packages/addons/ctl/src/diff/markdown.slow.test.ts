@@ -32,7 +32,7 @@ test("lists the connections of an added or removed workload under that workload"
   assert.deepEqual(added.out.match(/(?<=<summary><code>)[^<]+/g), ["shop/api"]);
   assert.match(
     added.out,
-    /^\| \*\*opened\*\* \| to <code>shop\/db<\/code> \| TCP 5432 \| .*ingress rule 1 of NetworkPolicy shop\/db-only-from-web/m,
+    /^\| \*\*opened\*\* \| to <code>shop\/db<\/code> \| TCP 5432 \| .*NetworkPolicy shop\/db-only-from-web ingress&#91;0&#93;/m,
   );
   const removed = await runCli(["diff", "--against", SHOP, "--against", api, "--prune", "-f", SHOP, "-o", "markdown"]);
   assert.match(removed.out, /^\| closed \| to <code>shop\/db<\/code> \| TCP 5432 \| removed \|$/m);

@@ -1,6 +1,7 @@
 import { formatList, printable, pushAll } from "@bulrush/base";
 import { trafficText } from "@bulrush/analysis";
 import type { Output } from "../cli/io.ts";
+import { messageWidth, wrapLine } from "../output/wrap.ts";
 import type { Comparison, FlowChange, SideChange } from "@bulrush/analysis/diff";
 
 export const DNS_ADVICE = "allow egress to cluster DNS on UDP and TCP port 53";
@@ -20,7 +21,7 @@ export function comparisonText(comparison: Comparison, out: Output, notRendered:
   if (removed.length > 0) lines.push(`removed endpoints: ${formatList(removed)}`);
   for (const reason of incomplete) lines.push(out.style("yellow", `incomplete: ${printable(reason)}`));
   for (const reason of notRendered) lines.push(`not rendered: ${printable(reason)}`);
-  return `${lines.join("\n")}\n`;
+  return `${lines.map((line) => wrapLine(line, messageWidth(out))).join("\n")}\n`;
 }
 
 function changeLines(changes: readonly FlowChange[], out: Output): string[] {

@@ -38,7 +38,7 @@ test("diff --flows lists answered connections, then one-way traffic, and ignores
   assert.deepEqual(out.split("\n").slice(0, 4), [
     "This change breaks 2 of 102 recorded connections",
     "breaks  shop/web -> shop/db  TCP 5432  1200 times, last seen 2026-01-08T00:00:00Z",
-    "    egress denied by NetworkPolicy/shop/a, rule 0 (tier default)",
+    "    egress denied by NetworkPolicy/shop/a egress[0] (tier default)",
     "breaks  shop/web -> 203.0.113.1  UDP 514  1200 times, never answered, last seen 2026-01-08T00:00:00Z",
   ]);
   assert.match(out, /^Not counted as broken: 100 .*\nObserved 2026-01-01/m);

@@ -77,14 +77,15 @@ test("isolation is unknown, and status succeeds, if the manager is absent or not
   typha.connectAgent("node-a");
   const loading = startTestManager(t, {}, { MANAGER_TYPHAADDR: "127.0.0.1:1" });
   for (const [port, reason] of [
-    [1, "no manager responds"],
+    [1, undefined],
     [(await loading.apiListening)?.port, "not in sync"],
   ]) {
     const argv = ["status", "--wait", "--admin", typha.admin];
     const env = { MANAGER_ADMINPORT: String(port) };
     const { code, out } = await runCli(argv, "", env);
     assert.equal(code, 0, out);
-    assert.match(out, new RegExp(`^Isolation: +unknown; .*${reason}`, "m"));
+    if (reason === undefined) assert.doesNotMatch(out, /^Isolation:/m);
+    else assert.match(out, new RegExp(`^Isolation: +unknown; .*${reason}`, "m"));
     assert.match((await runCli([...argv, "-ojson"], "", env)).out, /"isolation": null/);
   }
 });

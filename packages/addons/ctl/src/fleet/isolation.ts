@@ -2,8 +2,8 @@
 import { abortable, messageOf, pluralize, printable } from "@bulrush/base";
 import { isolationSummary, mostOpenFirst } from "@bulrush/fleet";
 import { type FleetView, type IsolationView, ROUTES } from "@bulrush/proto/admin";
-import type { Output } from "../cli/io.ts";
-import { printRows } from "../store/print-table.ts";
+import type { CommandIo } from "../cli/io.ts";
+import { printTable } from "../output/table.ts";
 import { type AdminClient, readJson } from "./admin-http.ts";
 
 /** The manager keeps counting after this, so a later call gets the result. */
@@ -30,8 +30,9 @@ export async function printIsolation(
   isolation: Isolation,
   { agents, pods, usage }: FleetView,
   limit: number,
-  out: Output,
+  io: CommandIo,
 ): Promise<void> {
+  const { out } = io;
   if (isolation.view === null) return out.write(`\nIsolation:    unknown; ${printable(isolation.reason)}\n`);
   const { namespaces } = isolation.view;
   await out.write(`\nIsolation:    ${isolationSummary(namespaces)}\n`);
@@ -43,7 +44,7 @@ export async function printIsolation(
     .slice(0, limit)
     .map((each) => [each.namespace || "-", String(each.workloads), String(each.ingress), String(each.egress)]);
   await out.write("\n");
-  await printRows(out, ["NAMESPACE", "WORKLOADS", "INGRESS ISOLATED", "EGRESS ISOLATED"], rows);
+  await printTable(io, "text", { titles: ["NAMESPACE", "WORKLOADS", "INGRESS ISOLATED", "EGRESS ISOLATED"] }, rows);
   const omitted = namespaces.length - rows.length;
   if (omitted > 0) await out.write(`... and ${pluralize(omitted, "more namespace")}; -o wide lists all\n`);
 }

@@ -3,6 +3,7 @@
  * warnings, unless policy status or restores cannot run.
  */
 import { abortable, messageOf, sleep, systemClock } from "@bulrush/base";
+import { docsLink } from "@bulrush/base/docs";
 import { certificateProblems } from "@bulrush/fleet";
 import { type FleetProblem, type ManagerStatus, ROUTES } from "@bulrush/proto/admin";
 import type { V1PersistentVolumeClaim, V1Pod } from "@kubernetes/client-node";
@@ -22,6 +23,8 @@ export interface ManagerView {
   readonly summary: string;
   /** True if the release has no manager on purpose. */
   readonly isDisabled?: boolean;
+  /** True if no manager responds outside a cluster, where a manager is optional. */
+  readonly isAbsent?: boolean;
   /** The replicas that respond. */
   readonly replicas: readonly ManagerStatus[];
   /** The client of the first replica that responds. */
@@ -44,6 +47,11 @@ const DOWN: FleetProblem = {
 /** Whether the manager's problems leave the installation healthy. */
 export function isManagerHealthy({ problems }: ManagerView): boolean {
   return problems.every(({ severity }) => severity !== "error");
+}
+
+/** Whether a problem only states that the manager was installed without a volume. Its summary says that too. */
+export function isEphemeralStorage({ kind }: FleetProblem): boolean {
+  return kind === "EphemeralStorage";
 }
 
 /** Observes the managers until they are healthy or `timeoutMs` has passed, and at least once. Never rejects. */
@@ -93,11 +101,13 @@ export async function observeManager(
   const certificates = replicas.flatMap(({ certificate }) => certificate ?? []);
   for (const problem of certificateProblems(certificates, Date.now()))
     problems.push({ ...problem, severity: "warning" });
-  const details = replicas[0] ? `, ${replicas[0].storage}, version ${replicas[0].version}` : "";
+  const durability = problems.some(isEphemeralStorage) ? " (ephemeral)" : "";
+  const details = replicas[0] ? `, ${replicas[0].storage}${durability}, version ${replicas[0].version}` : "";
   // Outside a cluster, nothing says that a manager should run. An agent that expects one reports its failed uploads.
   if (installation === undefined)
     return {
       summary: replicas[0] ? `running${details}` : `no response at ${admins[0]?.url ?? "--admin"}`,
+      isAbsent: replicas.length === 0,
       replicas,
       client,
       problems,
@@ -115,7 +125,7 @@ export async function observeManager(
       warning(
         "ManagerUnreachable",
         `Cannot query the manager: ${errors[0]}`,
-        "Read its log, and see docs/reference/rbac.md#bulrushctl",
+        `Read its log, and see ${docsLink("reference/rbac.md#bulrushctl")}`,
       ),
     );
   return {
@@ -148,7 +158,7 @@ async function whyUnready({ transport, namespace }: Installation, pod: V1Pod | u
     return warning(
       "ManagerVolumePending",
       `The manager waits for the volume of PersistentVolumeClaim ${NAME}: ${reason}`,
-      `Run kubectl -n ${namespace} describe pvc ${NAME}, and repair the provisioner of its StorageClass. If the volume is lost with its node, or to run with manager.storage.type=ephemeral, see docs/how-to/storage.md#change-the-storage`,
+      `Run kubectl -n ${namespace} describe pvc ${NAME}, and repair the provisioner of its StorageClass. If the volume is lost with its node, or to run with manager.storage.type=ephemeral, see ${docsLink("how-to/storage.md#change-the-storage")}`,
     );
   const subject = pod === undefined ? `deployment ${NAME}` : `pod ${podName(pod)}`;
   return warning(

@@ -3,6 +3,7 @@ import { diagnose, type Finding } from "@bulrush/fleet";
 import type { FleetView } from "@bulrush/proto/admin";
 import type { Output } from "../cli/io.ts";
 import type { Installation } from "../cluster/installation.ts";
+import { writeMessage } from "../output/wrap.ts";
 import { readEvidence } from "./pod-evidence.ts";
 
 interface PrintOptions {
@@ -28,13 +29,13 @@ export async function printProblems(
     for (const [index, { severity, kind, subject, message, effect, remedy }] of shown.entries()) {
       const label = out.style(severity === "error" ? "red" : "yellow", `${severity}:`);
       const prefix = message.includes(subject) ? "" : `${subject}: `;
-      await out.write(`${label} ${printable(`${kind}: ${prefix}${message}`)}\n`);
+      await writeMessage(out, `${label} ${printable(`${kind}: ${prefix}${message}`)}`);
       // During an outage, the agents only repeat that they cannot connect.
       const needsEvidence = index === 0 && installation !== undefined && (!isDown || kind === "TyphaPodNotReady");
       const evidence = needsEvidence ? await readEvidence(installation, { kind, subject }) : undefined;
-      if (evidence !== undefined) await out.write(`  ${printable(evidence)}\n`);
-      if (effect !== undefined && index === shown.length - 1) await out.write(`  Effect: ${effect}\n`);
-      if (remedy !== shown[index + 1]?.remedy) await out.write(`  Remedy: ${printable(remedy)}\n`);
+      if (evidence !== undefined) await writeMessage(out, `  ${printable(evidence)}`);
+      if (effect !== undefined && index === shown.length - 1) await writeMessage(out, `  Effect: ${effect}`);
+      if (remedy !== shown[index + 1]?.remedy) await writeMessage(out, `  Remedy: ${printable(remedy)}`);
     }
     if (group.length > perKind)
       await out.write(`  ... and ${group.length - perKind} more (status -o wide lists them)\n`);

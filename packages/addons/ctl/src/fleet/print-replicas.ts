@@ -1,8 +1,8 @@
 import type { FleetView, ReplicaReport } from "@bulrush/proto/admin";
 import type { V1Pod } from "@kubernetes/client-node";
-import type { Output } from "../cli/io.ts";
+import type { CommandIo } from "../cli/io.ts";
 import { describeRestarts, isRunning, podName } from "../cluster/pods.ts";
-import { printRows } from "../store/print-table.ts";
+import { printTable, type TableFormat } from "../output/table.ts";
 
 /**
  * Prints one row for each replica that the fleet reports or that has a pod. With `pods`, the table also has each
@@ -11,7 +11,8 @@ import { printRows } from "../store/print-table.ts";
 export async function printReplicas(
   { typhas }: Pick<FleetView, "typhas">,
   pods: readonly V1Pod[],
-  out: Output,
+  format: TableFormat,
+  io: CommandIo,
 ): Promise<void> {
   // A replica of 0.2.0 has its node's name.
   const podOf = (name: string): V1Pod | undefined =>
@@ -25,7 +26,7 @@ export async function printReplicas(
     const podCells = [pod?.spec?.nodeName ?? "-", pod === undefined ? "-" : describeRestarts(pod)];
     return [name, stateOf(report, pod), ...loadCells(report), ...(hasPods ? podCells : [])];
   });
-  const header = [
+  const titles = [
     "TYPHA",
     "STATE",
     "CONNECTIONS",
@@ -33,7 +34,8 @@ export async function printReplicas(
     "PROPAGATION P99",
     ...(hasPods ? ["NODE", "RESTARTS"] : []),
   ];
-  await printRows(out, header, rows);
+  const optional = [...(hasPods ? ["RESTARTS", "NODE"] : []), "PROPAGATION P99"];
+  await printTable(io, format, { titles, optional }, rows);
 }
 
 function stateOf(report: ReplicaReport | null, pod: V1Pod | undefined): string {

@@ -32,16 +32,16 @@ test("status shows the manager beside Typha, and no problem of the manager chang
   typha.connectAgent("node-a");
   const manager = startTestManager(t, {}, { MANAGER_TYPHAADDR: typha.addr, MANAGER_STATEDIRISEPHEMERAL: "true" });
   const port = String((await manager.apiListening)?.port);
-  const status = (admin: string, MANAGER_ADMINPORT: string) =>
-    runCli(["status", "--wait", "--admin", admin], "", { MANAGER_ADMINPORT });
+  const status = (admin: string, MANAGER_ADMINPORT: string, format = "text") =>
+    runCli(["status", "--wait", "--admin", admin, "-o", format], "", { MANAGER_ADMINPORT });
   for (const { code, out } of [await status(typha.admin, port), await status(`http://localhost:${port}`, "1")]) {
     assert.equal(code, 0, out);
-    assert.match(
-      out,
-      /^warning: EphemeralStorage: .*\n +Remedy: [^]*^Manager: +running, SQLite.*\nAgents: +1 connected/m,
-    );
+    assert.match(out, /^Manager: +running, SQLite \(ephemeral\).*\nAgents: +1 connected/m);
+    assert.doesNotMatch(out, /EphemeralStorage/);
   }
-  const { code, out } = await status(typha.admin, "1");
+  assert.match((await status(typha.admin, port, "wide")).out, /^warning: EphemeralStorage: .*\n +Remedy: /m);
+  assert.doesNotMatch((await status(typha.admin, "1")).out, /^Manager:/m);
+  const { code, out } = await status(typha.admin, "1", "wide");
   assert.equal(code, 0);
   assert.match(out, /^Manager: +no response at http:\/\/localhost:1$/m);
 });

@@ -1,4 +1,5 @@
 import { compareStrings, messageOf, pluralize, printable } from "@bulrush/base";
+import { docsLink } from "@bulrush/base/docs";
 import { isOutage, outageEffect } from "@bulrush/fleet";
 import type { FleetClientsView, FleetProblem, FleetView } from "@bulrush/proto/admin";
 import { SOCKET_OPTION } from "../agent/agent-client.ts";
@@ -9,15 +10,21 @@ import { usageError } from "../errors.ts";
 import { timeoutMsOf, timeoutOption } from "../cli/option-values.ts";
 import { probePolicy, probeWebhook, readProbePods } from "../install/probe-policy.ts";
 import { printValue, withOutputFormat } from "../output/format.ts";
+import { formatSummary, printTable, type Table, type TableFormat } from "../output/table.ts";
 import { addressesLocalHost, addressesLocalTypha } from "../standalone/find-host.ts";
 import { awaitHealthyHost, printHost } from "../standalone/observe-host.ts";
-import { printRows } from "../store/print-table.ts";
 import { ADMIN_OPTIONS } from "./admin-client.ts";
 import { printIsolation, readIsolation } from "./isolation.ts";
 import { awaitHealthy } from "./observe-fleet.ts";
 import { printProblems } from "./print-problems.ts";
 import { printReplicas } from "./print-replicas.ts";
-import { awaitManager, isManagerHealthy, type ManagerView, observeManager } from "./observe-manager.ts";
+import {
+  awaitManager,
+  isEphemeralStorage,
+  isManagerHealthy,
+  type ManagerView,
+  observeManager,
+} from "./observe-manager.ts";
 
 const FORMATS = ["text", "wide", "json", "yaml"] as const;
 type Format = (typeof FORMATS)[number];
@@ -32,11 +39,16 @@ const MAX_PROBE_MS = 60_000;
 /** Allows for the Service's endpoints to follow a Typha that has just become ready. */
 const MAX_WEBHOOK_PROBE_MS = 15_000;
 const DAY_MS = 86_400_000;
+const CLIENTS: Table = {
+  titles: ["NODE", "SYNCER", "TYPHA", "PROGRAM", "CONNECTED", "SENT", "APPLIED", "LAG"],
+  wideOnly: ["PROGRAM", "CONNECTED"],
+  optional: ["SYNCER", "SENT", "APPLIED"],
+};
 
 export const status: Command = withOutputFormat({
   usage: ["status [-n NAMESPACE] [--clients] [--wait] [--timeout DURATION] [-o FORMAT]"],
   description: [
-    "Show the Typhas with their connections and limits, the manager, missing or lagging agents, pods that are blocked or on which policy cannot be enforced, rejected objects, BGP sessions and certificate expiry, and the cluster's size, versions and features in use. Causes come first, with their effect on traffic and a remedy. -o wide also lists the problems that follow from them, and every problem instead of the first few of each kind.",
+    "Show the Typhas with their connections and limits, the manager, missing or lagging agents, pods that are blocked or on which policy cannot be enforced, rejected objects, BGP sessions and certificate expiry, and the cluster's size, versions and features in use. Causes come first, with their effect on traffic and a remedy. -o wide also lists the problems that follow from them, every problem instead of the first few of each kind, and the warning that the manager has no volume.",
     `With a manager, also show how many workloads of each namespace are isolated for ingress and for egress, which means that policy denies by default. The default format lists the ${MAX_SHOWN_NAMESPACES} namespaces with the most open workloads.`,
     "Exits with 1 if any problem is an error, if no Typha responds, or if no agent is connected. Warnings do not affect the exit code. The manager's problems are warnings, unless policy status or the restore of expired changes cannot run.",
     "On a standalone host, show the local agent's endpoints, failsafe ports and problems instead. A kubeconfig takes precedence, unless you set --socket or DATASTORE_TYPE=file. So does a running bulrush-typha.service, unless you set --socket.",
@@ -46,7 +58,7 @@ export const status: Command = withOutputFormat({
     SOCKET_OPTION,
     {
       name: "clients",
-      doc: "Also list the clients of all Typhas, with their sequence numbers and the age of the oldest change that each has not applied.",
+      doc: "Also list the clients of all Typhas, with their sequence numbers and the age of the oldest change that each has not applied. -o wide adds their programs and when they connected.",
     },
     { name: "wait", doc: "Wait until the fleet is healthy." },
     timeoutOption("Implies --wait. Time to wait", DEFAULT_TIMEOUT_SECONDS),
@@ -96,16 +108,30 @@ async function runStatus(args: Arguments, io: CommandIo, format: Format): Promis
     const isDown = isOutage(fleet, facts.cluster?.readyTyphas);
     if (isDown)
       await io.out.write(`${io.out.style("red", `No Typha is ready. ${outageEffect(fleet.agents.connected)}.`)}\n`);
-    if (problems.length > 0) await io.out.write("\n");
-    await printProblems(fleet, { perKind: problemsPerKind(format), isDown, installation }, io.out);
-    if (fleet.typhas.length > 0) await printTotals(fleet, pods.length, manager, io.out);
+    const listed = listedProblems(problems, format);
+    if (listed.length > 0) await io.out.write("\n");
+    await printProblems(
+      { ...fleet, problems: listed },
+      { perKind: problemsPerKind(format), isDown, installation },
+      io.out,
+    );
+    if (fleet.typhas.length > 0) await printTotals(fleet, pods.length, managerSummary(manager, format), io.out);
     if (fleet.typhas.length + pods.length > 0) await io.out.write("\n");
-    await printReplicas(fleet, pods, io.out);
-    if (fleet.typhas.length > 0 && manager.isDisabled !== true)
-      await printIsolation(isolation, fleet, format === "wide" ? Infinity : MAX_SHOWN_NAMESPACES, io.out);
-    if (args.has("clients") && clients.length > 0) await printClients(clients, io.out);
+    await printReplicas(fleet, pods, format, io);
+    if (fleet.typhas.length > 0 && manager.client !== undefined)
+      await printIsolation(isolation, fleet, format === "wide" ? Infinity : MAX_SHOWN_NAMESPACES, io);
+    if (args.has("clients") && clients.length > 0) await printClients(clients, format, io);
   }
   return fleet.healthy ? 0 : 1;
+}
+
+function listedProblems(problems: readonly FleetProblem[], format: Format): readonly FleetProblem[] {
+  return format === "wide" ? problems : problems.filter((problem) => !isEphemeralStorage(problem));
+}
+
+/** Only `-o wide` mentions a manager that nothing expects to run. */
+function managerSummary({ isAbsent, summary }: ManagerView, format: Format): string | undefined {
+  return isAbsent && format !== "wide" ? undefined : summary;
 }
 
 function problemsPerKind(format: Format): number {
@@ -124,9 +150,10 @@ async function runHostStatus(args: Arguments, io: CommandIo, format: Format, tim
   else {
     const health = healthy ? io.out.style("green", "healthy") : io.out.style("red", "unhealthy");
     await io.out.write(`Bulrush is ${health} (standalone host${host ? ` ${printable(host.hostname)}` : ""})\n`);
-    if (problems.length > 0) await io.out.write("\n");
-    await printProblems({ problems, omittedProblems: 0 }, { perKind: problemsPerKind(format) }, io.out);
-    if (host !== null) await printHost(host, manager.summary, io.out);
+    const listed = listedProblems(problems, format);
+    if (listed.length > 0) await io.out.write("\n");
+    await printProblems({ problems: listed, omittedProblems: 0 }, { perKind: problemsPerKind(format) }, io.out);
+    if (host !== null) await printHost(host, managerSummary(manager, format), io.out);
   }
   return healthy ? 0 : 1;
 }
@@ -153,14 +180,22 @@ async function probe(
         ({ pending }) => pending,
         (error: unknown) => [messageOf(error)],
       );
-  const remedy = "See docs/how-to/troubleshooting.md#helm-test-fails";
+  const remedy = `See ${docsLink("how-to/troubleshooting.md#helm-test-fails")}`;
   return messages.map((message) => ({ severity: "error", kind: "ProbeFailed", subject: "probe", message, remedy }));
 }
 
 async function printTotals(
-  { typhas, agents, pods, rejectedObjects, bgp, usage }: FleetView,
+  {
+    typhas,
+    managers,
+    agents,
+    pods,
+    rejectedObjects,
+    bgp,
+    usage,
+  }: FleetView & { readonly managers: ManagerView["replicas"] },
   typhaPods: number,
-  manager: ManagerView,
+  manager: string | undefined,
   out: Output,
 ): Promise<void> {
   const { expected, connected, missing, lagging, unknown, unexpected = 0 } = agents;
@@ -172,14 +207,14 @@ async function printTotals(
   ];
   const certificates = [
     ...typhas.flatMap(({ report }) => report?.certificates ?? []),
-    ...manager.replicas.flatMap(({ certificate }) => (certificate ? { ...certificate, role: "manager" } : [])),
+    ...managers.flatMap(({ certificate }) => (certificate ? { ...certificate, role: "manager" } : [])),
   ];
   const [first] = certificates.toSorted((a, b) => Date.parse(a.notAfter) - Date.parse(b.notAfter));
   const days = Math.floor((Date.parse(first?.notAfter ?? "") - Date.now()) / DAY_MS);
   const expiry = `${first?.notAfter.slice(0, 10)} (${first?.role}, ${days < 0 ? "expired" : `in ${days} days`})`;
   const totals = {
     Typhas: `${typhas.filter(({ report }) => report?.status.ready).length} of ${Math.max(typhas.length, typhaPods)} ready`,
-    Manager: manager.summary,
+    ...(manager !== undefined && { Manager: manager }),
     Agents: counts.join(", "),
     Pods: `${pods.running} on connected nodes, ${pods.unprotected} on which policy cannot be enforced`,
     ...(bgp && {
@@ -189,8 +224,7 @@ async function printTotals(
     Certificates: first === undefined ? "none; TLS is disabled" : `earliest expiry ${expiry}`,
     ...usageTotals(usage),
   };
-  const lines = Object.entries(totals).map(([name, text]) => `${`${name}:`.padEnd(14)}${printable(text)}\n`);
-  await out.write(`\n${lines.join("")}`);
+  await out.write(`\n${formatSummary(totals)}`);
 }
 
 function usageTotals({ size, versions, features }: FleetView["usage"]): Record<string, string> {
@@ -207,18 +241,18 @@ function usageTotals({ size, versions, features }: FleetView["usage"]): Record<s
   };
 }
 
-async function printClients(clients: FleetClientsView["clients"], out: Output): Promise<void> {
+async function printClients(clients: FleetClientsView["clients"], format: TableFormat, io: CommandIo): Promise<void> {
   const rows = clients.map((client) => [
     client.hostname,
     client.syncer,
     client.typha,
     client.info,
     client.connectedAt,
-    client.inSnapshot ? "(snapshot in progress)" : String(client.sentSequence),
+    client.inSnapshot ? "snapshot" : String(client.sentSequence),
     ...(client.appliedSequence === null
       ? ["-", `${client.lagMs} ms`]
       : [String(client.appliedSequence), `${client.unappliedMs} ms`]),
   ]);
-  await out.write("\n");
-  await printRows(out, ["NODE", "SYNCER", "TYPHA", "PROGRAM", "CONNECTED", "SENT", "APPLIED", "LAG"], rows);
+  await io.out.write("\n");
+  await printTable(io, format, CLIENTS, rows);
 }

@@ -67,7 +67,7 @@ test("test files and --flows accept the same names", async () => {
   const flow = { from: "web", to: "svc/db", protocol: "tcp", port: "sql" };
   const input = ["-n", "shop", "-f", SHOP, "-f", MORE];
   const tests = [
-    { ...flow, expect: "allow", by: "ingress rule 1 of NetworkPolicy shop/db-only-from-web" },
+    { ...flow, expect: "allow", by: "NetworkPolicy shop/db-only-from-web ingress[0]" },
     { from: "db", to: "pod/web", port: "http", ingress: { expect: "allow", by: "default" } },
   ];
   assert.match((await runCli(["test", write("tests.json", { tests }), ...input])).out, /2 passed, 0 failed/);

@@ -120,8 +120,8 @@ for (const [direction, rule, peer, expected] of MISMATCHES)
   test(`explains that an ${direction} rule ${expected}`, () => {
     const lines = textOf(explain([policy("p", direction, [rule])], flowOf(direction, peer))).split("\n");
     assert.deepEqual(
-      lines.filter((line) => line.includes("rule 1 of")),
-      [`  ${direction} rule 1 of NetworkPolicy shop/p ${expected}`],
+      lines.filter((line) => line.startsWith(`  NetworkPolicy shop/p ${direction}[`)),
+      [`  NetworkPolicy shop/p ${direction}[0] ${expected}`],
     );
   });
 
@@ -143,11 +143,11 @@ test("names the rules of a ClusterNetworkPolicy by their position and name", () 
     spec,
   };
   const denied = textOf(explain([admin], flowOf("ingress", GUEST)), true);
-  assert.match(denied, /^ingress: deny by ingress rule 2 \("rest"\) of ClusterNetworkPolicy c$/m);
+  assert.match(denied, /^ingress: deny by ClusterNetworkPolicy c ingress\[1\] \("rest"\)$/m);
   const passed = textOf(explain([admin], flowOf("ingress", { workload: "ops/bare" })), true);
   assert.match(
     passed,
-    /rule 1 of ClusterNetworkPolicy c: matched, pass: passes all ports from all pods in namespaces with team=ops$/m,
+    /ClusterNetworkPolicy c ingress\[0\]: matched, pass: passes all ports from all pods in namespaces with team=ops$/m,
   );
   assert.doesNotMatch(denied + passed, INTERNAL);
 });
@@ -186,7 +186,7 @@ test("the graph of one node explains a remote peer, given by address, like the g
 });
 
 const INTERNAL =
-  /tier|profile|pcns|pcsa|kns\.|ksa\.|knp\.|projectcalico|KubernetesN|KubernetesC|==|&&|\|\||has\(|all\(|IP set|rule 0|undefined/i;
+  /tier|profile|pcns|pcsa|kns\.|ksa\.|knp\.|projectcalico|KubernetesN|KubernetesC|==|&&|\|\||has\(|all\(|IP set|rule \d|undefined/i;
 
 function randomSelector(choose: Choices, key: string, values: readonly string[]): object {
   return choose.pick([
@@ -230,19 +230,15 @@ test("explanations of random NetworkPolicies have no internal terms, the manifes
     const text = textOf(verdict);
     const message = `${JSON.stringify({ rules, flow })}\n${text}`;
     assert.doesNotMatch(text + textOf(verdict, true), INTERNAL, message);
-    const numbers = [...text.matchAll(/^(?:\w+: allow by| ) \w+ rule (\d+) of NetworkPolicy shop\/p/gm)].map(([, n]) =>
+    const numbers = [...text.matchAll(/^(?:\w+: allow by| ) NetworkPolicy shop\/p \w+\[(\d+)\]/gm)].map(([, n]) =>
       Number(n),
     );
     seen[side.verdict]++;
     if (side.verdict === "allow") {
-      assert.deepEqual(numbers, [rules.findIndex((rule) => sideWith([rule]).verdict === "allow") + 1], message);
+      assert.deepEqual(numbers, [rules.findIndex((rule) => sideWith([rule]).verdict === "allow")], message);
       continue;
     }
-    assert.deepEqual(
-      numbers,
-      rules.map((_, i) => i + 1),
-      message,
-    );
+    assert.deepEqual(numbers, [...rules.keys()], message);
     // Without its ports, a rule allows the flow exactly if the explanation blames only the port.
     for (const [i, rule] of rules.entries())
       assert.equal(

@@ -47,7 +47,7 @@ function denialOnPath(pod: string, explainer: StateExplainer): string | undefine
   const direction = first.egress?.verdict === "deny" ? "egress" : "ingress";
   const side = first[direction];
   if (side?.verdict !== "deny") return "denied at a host endpoint";
-  return `${direction} denied by ${decidedBy(side) || "default"}`;
+  return `${direction} denied by ${decidedBy(side, direction) || "default"}`;
 }
 
 /**

@@ -1,4 +1,5 @@
 import { printable, pushAll } from "@bulrush/base";
+import type { Direction } from "@bulrush/model";
 import {
   decidedBy,
   isKubernetesPolicy,
@@ -12,6 +13,7 @@ import {
 } from "@bulrush/verdict";
 import { problemText } from "@bulrush/proto";
 import type { Output } from "../cli/io.ts";
+import { messageWidth, wrapLine } from "../output/wrap.ts";
 import type { Sourced, SourcedVerdict } from "./find-source.ts";
 import type { RuleSource } from "./rule-source.ts";
 
@@ -70,12 +72,12 @@ export function verdictText(title: FlowText, verdict: SourcedVerdict, out: Outpu
     const end = String(direction === "egress" ? title.from : title.to);
     const hosts = verdict.hosts?.filter((host) => host.direction === direction) ?? [];
     if (side !== undefined) {
-      pushAll(lines, ["", ...sideLines(direction, side, out, withSteps)]);
+      pushAll(lines, ["", ...sideLines(direction, direction, side, out, withSteps)]);
       if (withSteps) pushAll(lines, unselectedLines(side, out));
     } else if (hosts.length === 0) lines.push("", `${direction}: not evaluated because ${end} is not a known endpoint`);
     for (const host of hosts) {
       const label = `${direction} at host endpoint ${host.endpoint}, ${STAGES[host.stage]}`;
-      pushAll(lines, ["", ...sideLines(label, host, out, withSteps)]);
+      pushAll(lines, ["", ...sideLines(label, direction, host, out, withSteps)]);
     }
   }
   if (verdict.staged !== undefined) {
@@ -83,7 +85,9 @@ export function verdictText(title: FlowText, verdict: SourcedVerdict, out: Outpu
     lines.push("", `with staged policies enforced: ${change} ${styleVerdict(verdict.staged, out)}`);
   }
   for (const note of verdict.notes ?? []) lines.push("", `note: ${note}`);
-  return `${lines.join("\n")}\n`;
+  // The missing rule stays on one line, because the user pastes it into a manifest.
+  const wrapped = lines.map((line) => (line.startsWith(YAML_ITEM) ? line : wrapLine(line, messageWidth(out))));
+  return `${wrapped.join("\n")}\n`;
 }
 
 function headline(verdict: SourcedVerdict, flow: string, out: Output): string {
@@ -105,24 +109,27 @@ const STAGES = {
   forward: "applyOnForward",
 } as const satisfies Record<HostVerdict["stage"], string>;
 
+const YAML_ITEM = "    - ";
+
 /** Maximum number of rules whose mismatch is explained without `withSteps`. */
 const MAX_MISMATCHES = 10;
 
 /** Formats the verdict of one side, its cause and, for an isolated pod, why each rule does not match. */
 export function sideLines(
   label: string,
+  direction: Direction,
   side: Sourced<SideVerdict | HostVerdict>,
   out: Pick<Output, "style">,
   withSteps: boolean,
 ): string[] {
-  const decider = decidedBy(side);
+  const decider = decidedBy(side, direction);
   const lines = [
     `${label}: ${styleVerdict(side.verdict, out)}${decider === "" ? "" : ` by ${out.style("bold", decider)}`}`,
     `  ${side.why}`,
     ...(side.isolatedAt ?? []).map((source) => `  ${policyName(source.policy)} selects it at ${sourceText(source)}`),
   ];
   if (side.source !== undefined) lines.push(`  defined at ${sourceText(side.source)}`);
-  if (withSteps) for (const step of side.steps) lines.push(`    ${stepText(step, out)}`);
+  if (withSteps) for (const step of side.steps) lines.push(`    ${stepText(step, direction, out)}`);
   else {
     const mismatches = side.steps.filter(({ by, policy }) => by !== undefined && side.isolatedBy?.includes(policy));
     for (const { by, why } of mismatches.slice(0, MAX_MISMATCHES)) lines.push(`  ${by} ${why}`);
@@ -130,10 +137,11 @@ export function sideLines(
       lines.push(`  ... and ${mismatches.length - MAX_MISMATCHES} more rules, which explain --steps shows`);
   }
   if (side.missingRule !== undefined)
-    lines.push("  to allow it, add this rule to a NetworkPolicy that selects the pod:", `    - ${side.missingRule}`);
+    lines.push("  to allow it, add this rule to a NetworkPolicy that selects the pod:", YAML_ITEM + side.missingRule);
   if (side.next !== undefined && side.missingRule === undefined)
-    lines.push(`  without it: ${outcomeText(side.next, out)}`);
-  if (side.staged !== undefined) lines.push(`  with staged policies enforced: ${outcomeText(side.staged, out)}`);
+    lines.push(`  without it: ${outcomeText(side.next, direction, out)}`);
+  if (side.staged !== undefined)
+    lines.push(`  with staged policies enforced: ${outcomeText(side.staged, direction, out)}`);
   return lines;
 }
 
@@ -155,16 +163,14 @@ function unselectedLines({ unselected = [] }: SideVerdict, out: Output): string[
   ];
 }
 
-function outcomeText(outcome: Outcome, out: Pick<Output, "style">): string {
-  const decider = decidedBy(outcome);
+function outcomeText(outcome: Outcome, direction: Direction, out: Pick<Output, "style">): string {
+  const decider = decidedBy(outcome, direction);
   return `${styleVerdict(outcome.verdict, out)}${decider === "" ? `: ${outcome.why}` : ` by ${decider}`}`;
 }
 
-function stepText(step: ExplainStep, out: Pick<Output, "style">): string {
+function stepText(step: ExplainStep, direction: Direction, out: Pick<Output, "style">): string {
   const stage = step.tier === "" ? "end" : `end of tier ${step.tier}`;
-  const subject = step.policy === "" ? stage : step.policy;
-  const rule = step.rule === null ? "" : `, rule ${step.rule}`;
-  const location = step.by ?? `${subject}${rule}`;
+  const location = decidedBy({ ...step, tier: "" }, direction) || stage;
   const outcome = step.action === "none" ? step.outcome : `${step.outcome}, ${step.action}`;
   return `${location}: ${outcome}: ${out.style("dim", step.why)}`;
 }

@@ -1,15 +1,28 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startTestManager } from "@bulrush/manager/testing";
-import type { FlowGap, FlowPeer, FlowRecord, RecordedFlow } from "@bulrush/proto/flows";
+import type { FlowDecision, FlowGap, FlowPeer, FlowRecord, RecordedFlow } from "@bulrush/proto/flows";
 import { testFlow, testPeer, testRecord } from "@bulrush/proto/testing";
 import { runCli } from "../testing/run-cli.ts";
 
 const [WEB, DB, JOB] = [testPeer("shop/web"), testPeer("shop/db"), testPeer("batch/job")];
 const OUTSIDE: FlowPeer = { kind: "external", name: "192.0.2.7", address: "192.0.2.7" };
 const POLICY = "KubernetesNetworkPolicy/shop/db";
-const ALLOW = { verdict: "allow", tier: "default", policy: POLICY, rule: 0, by: "rule 1" } as const;
-const DENY = { verdict: "deny", tier: "default", policy: "", rule: null, by: "no rule" } as const;
+const ALLOW = {
+  verdict: "allow",
+  tier: "default",
+  policy: POLICY,
+  rule: 0,
+  by: "NetworkPolicy shop/db ingress[0]",
+} as const;
+const DENY = {
+  verdict: "deny",
+  tier: "default",
+  policy: "",
+  rule: null,
+  by: "NetworkPolicy shop/db (no rule allows it)",
+  isolatedBy: [POLICY],
+} satisfies FlowDecision;
 const FLOWS: readonly RecordedFlow[] = [
   testFlow(WEB, DB, { port: 5432, count: 7, service: { name: "shop/sql", address: "10.96.0.5", port: 1433 } }),
   testFlow(WEB, DB, { port: 5432, count: 7, direction: "ingress", decision: ALLOW, staged: DENY }),
@@ -28,9 +41,9 @@ test("flows prints one row for both ends of a connection, and the period with it
   t.mock.timers.enable({ apis: ["Date"], now: 61_000 });
   const { out, err } = await run("");
   assert.deepEqual(out.replaceAll(/ {2,}/g, "|").split("\n").slice(1, -1), [
-    "shop/web|shop/db|5432/TCP|svc/sql:1433|allow (staged: deny)|7|60s|rule 1; staged: no rule",
-    "batch/job|shop/web|80/TCP|-|deny|3|59s|no rule",
-    "shop/web|192.0.2.7|443/TCP|api.example.com|allow (no reply)|1|59s|unknown",
+    "shop/web|shop/db|5432/TCP|svc/sql:1433|allow (staged: deny)|7|staged: shop/db, no rule",
+    "batch/job|shop/web|80/TCP|-|deny|3|shop/db, no rule",
+    "shop/web|192.0.2.7|443/TCP|api.example.com|allow (no reply)|1|unknown",
   ]);
   assert.match(
     err,
@@ -59,7 +72,8 @@ test("flows filters by time, workload, verdict, policy and node", async () => {
     "--verdict allow": [443, 5432],
     "--verdict deny": [80],
     "--verdict staged-deny": [5432],
-    "--policy shop/db": [5432],
+    "--policy shop/db": [80, 5432],
+    "--policy shop/web": [],
     "--node b": [80],
     "--since 1970-01-01T00:00:02Z": [443],
     "--since 7d": [],
@@ -128,9 +142,28 @@ test("flows shows a denial's start, rate, state and cause, and warns of a lost r
   ];
   const record = JSON.stringify({ ...testRecord(flows), recordStartMs: 1000, lostFromMs: 1 });
   const { out, err } = await run("", record);
-  assert.match(out, /^shop\/web .* deny .*:01Z +60\/min +ongoing, still denied +no rule; just before: P was updated$/m);
-  assert.match(out, /^batch\/job .* fixed /m);
+  assert.match(out, /^shop\/web +shop\/db +80\/TCP +deny \(for 1s\) +1 +shop\/db, no rule$/m);
+  assert.match(out, /^batch\/job +shop\/db +80\/TCP +fixed +1 +-$/m);
+  assert.match(err, /^note: Denial of shop\/web -> shop\/db 80\/TCP: just before, P was updated$/m);
   assert.match(err, /An earlier flow record was lost/);
+  const wide = (await run("-o wide", record)).out;
+  assert.match(
+    wide,
+    /^shop\/web .*:01Z +60\/min +NetworkPolicy shop\/db \(no rule allows it\); just before, P was updated$/m,
+  );
+  assert.match(wide, /^batch\/job .* fixed .* was denied by NetworkPolicy shop\/db /m);
+});
+
+test("flows warns of a young record only if it lists nothing", async () => {
+  const record = JSON.stringify({ ...testRecord(FLOWS), recordStartMs: 1000 });
+  assert.doesNotMatch((await run("", record)).err, /covers only/);
+  assert.match((await run("--port 1", record)).err, /covers only/);
+});
+
+test("flows shows the rules of a record from version 0.2 in the current notation", async () => {
+  const decision = { ...ALLOW, rule: 5, by: "ingress rule 2 of NetworkPolicy shop/db" };
+  const record = JSON.stringify(testRecord([testFlow(WEB, DB, { direction: "ingress", decision })]));
+  assert.match((await run("", record)).out, / shop\/db ingress\[1\]$/m);
 });
 
 test("flows does not put a saved total into a period that has only a part of it", async () => {

@@ -15,10 +15,11 @@ import { reportNotes, reportWarnings } from "../cli/report.ts";
 import { selectedNamespace } from "../cluster/connection.ts";
 import { usageError } from "../errors.ts";
 import { printItems, printValue, withOutputFormat } from "../output/format.ts";
-import { printRows } from "../store/print-table.ts";
+import { isTableFormat, type Layout, printTable, type TableFormat } from "../output/table.ts";
+import { MAX_WIDTH } from "../output/wrap.ts";
 import { FILTER_OPTIONS, flowFilter } from "./flow-filter.ts";
-import { denialOf, flowTable } from "./format-flow.ts";
-import { ageText, gapTexts, openRecord, RECORD_OPTIONS, reportCoverage } from "./read-record.ts";
+import { denialNotes, flowCells, flowTable, FOLLOW_TABLE } from "./format-flow.ts";
+import { ageText, defaultPeriodWarnings, gapTexts, openRecord, RECORD_OPTIONS, reportCoverage } from "./read-record.ts";
 
 const POLL_INTERVAL_MS = 2000;
 const FOLLOW_HISTORY_MS = 60_000;
@@ -26,9 +27,9 @@ const FOLLOW_HISTORY_MS = 60_000;
 export const flows: Command = withOutputFormat({
   usage: ["flows [-n NAMESPACE | -A] [--since TIME] [--follow] [FILTERS] [-o FORMAT]"],
   description: [
-    "List the allowed and denied connections that the nodes recorded, latest last, with the Service or domain name, the verdict and the deciding rule. The observed period, its coverage and its gaps go to standard error.",
+    "List the allowed and denied connections that the nodes recorded, latest last, with the verdict and the deciding rule. -o wide adds the Service, the times, the rate of a denial, and the rules of both ends. The observed period, its coverage and its gaps go to standard error.",
     "COUNT is the number of connections, or for a denial, of sampled packets, in the observed period. That is rounded out to five minutes, or further back to hours and days. With --follow, a row is printed again when it changes.",
-    "A denial also shows when it began, its rate, and any change of the deciding policy or of an end's labels just before. NOW is ongoing, idle after five minutes without an attempt, or fixed.",
+    "The VERDICT of a denial says how long it has lasted, or that it is idle after five minutes without an attempt. Once policy allows the connection, it is `deny (now allowed)` until the denials stop, and then `fixed`. If the deciding policy or an end's labels changed just before a denial, a note below the table says so.",
     "The default namespace does not apply to a file, on a standalone host, or if a filter names a namespace, a node or an address.",
     "-o json prints the record, which the --flows option of this command, diff, suggest and rules can read. With --follow, it prints the totals of each changed flow on one line.",
   ],
@@ -38,7 +39,7 @@ export const flows: Command = withOutputFormat({
     ...FILTER_OPTIONS,
     ...RECORD_OPTIONS,
   ],
-  formats: ["text", "json", "ndjson"],
+  formats: ["text", "wide", "json", "ndjson"],
   examples: [
     {
       description: "List a Deployment's connections of the last hour",
@@ -81,7 +82,7 @@ export const flows: Command = withOutputFormat({
       );
     if (isFollowing) {
       await reportCoverage(record, args, io);
-      return follow(record, read, format === "text", io);
+      return follow(record, read, isTableFormat(format) ? format : "ndjson", io);
     }
     if (format === "json")
       await printValue(io.out, format, { ...(query.namespaces && { namespaces: query.namespaces }), ...record });
@@ -89,10 +90,15 @@ export const flows: Command = withOutputFormat({
       await printItems(io.out, format, [...record.flows, ...record.gaps.map((gap) => ({ gap }))]);
     else if (record.flows.length > 0) {
       const connections = connectionsOf(record.flows).reverse();
-      const { titles, cellsOf } = flowTable(connections.some(denialOf), (ms) => ageText(Date.now() - ms));
-      await printRows(io.out, titles, connections.map(cellsOf));
+      const rows = connections.map((connection) => flowCells(connection, (ms) => ageText(Date.now() - ms)));
+      await printTable(io, format, flowTable(connections), rows);
+      await io.out.flush();
+      if (format === "text") await reportNotes(denialNotes(connections), io, MAX_WIDTH);
     }
     await reportCoverage(record, args, io);
+    // The observed period shows the record's age. That needs a warning only if the user may expect more flows.
+    if (record.flows.length === 0 || record.lostFromMs !== undefined)
+      await reportWarnings(defaultPeriodWarnings(record, args), io, MAX_WIDTH);
     return 0;
   },
 });
@@ -101,21 +107,21 @@ export const flows: Command = withOutputFormat({
 async function follow(
   first: FlowRecord,
   read: () => Promise<FlowRecord>,
-  isText: boolean,
+  format: TableFormat | "ndjson",
   io: CommandIo,
 ): Promise<never> {
   const version = (flow: RecordedFlow): string => [flowKey(flow), flow.lastMs, flow.answered].join();
   const cause = ({ kind, node, namespace }: FlowGap): string => [kind, node, namespace].join();
-  const { titles, cellsOf } = flowTable(true, formatTimestamp);
   let previous: FlowRecord = { ...first, flows: [] };
-  let widths: readonly number[] | undefined;
+  let layout: Layout | undefined;
   for (let record = first; ; record = await readAgain(read, io)) {
     const printed = new Set(previous.flows.map(version));
     const changed = new Set(record.flows.filter((flow) => !printed.has(version(flow))));
-    if (!isText) await printItems(io.out, "ndjson", [...changed].reverse());
+    if (format === "ndjson") await printItems(io.out, "ndjson", [...changed].reverse());
     else if (changed.size > 0) {
       const connections = connectionsOf(record.flows).filter((each) => each.flows.some((flow) => changed.has(flow)));
-      widths = await printRows(io.out, titles, connections.reverse().map(cellsOf), widths);
+      const rows = connections.reverse().map((connection) => flowCells(connection, formatTimestamp));
+      layout = await printTable(io, format, FOLLOW_TABLE, rows, layout);
     }
     await io.out.flush();
     const known = Map.groupBy(previous.gaps, cause);

@@ -17,6 +17,7 @@ import { withProgress } from "../cli/progress.ts";
 import { reportWarnings } from "../cli/report.ts";
 import { usageError } from "../errors.ts";
 import { ADMIN_OPTIONS } from "../fleet/admin-client.ts";
+import { MAX_WIDTH, wrapLine } from "../output/wrap.ts";
 import { flowReader } from "./flow-reader.ts";
 import { addressesLocalHost } from "../standalone/find-host.ts";
 import { readFlowFiles, type SavedRecord } from "./flow-file.ts";
@@ -171,21 +172,23 @@ export function gapTexts(gaps: readonly FlowGap[]): string[] {
   return [...lines.slice(0, MAX_GAP_LINES), `"bulrushctl flows -o json" lists all ${gaps.length} gaps`];
 }
 
+/** Prints the observed period and its coverage to standard error. */
+export async function reportPeriod(record: SavedRecord, io: CommandIo): Promise<void> {
+  await io.err.write(`${wrapLine(`Observed ${periodText(record)}.`)}\n`);
+}
+
 /** Prints the observed period, its coverage and its gaps to standard error. */
 export async function reportCoverage(record: SavedRecord, args: Arguments, io: CommandIo): Promise<void> {
   await io.out.flush();
-  await io.err.write(`Observed ${periodText(record)}.\n`);
+  await reportPeriod(record, io);
   for (const note of freshnessNotes(record)) await io.err.write(`${note}.\n`);
   const reasons = whyIncomplete({ ...record, gaps: [] }, undefined, minCoverage(args));
   // Without running pods there is no gap to explain an empty answer.
   if (record.nodes === 0 && !args.has("flows"))
     reasons.push("the agents are not connected to the manager, or do not record");
   await reportWarnings(
-    [
-      ...reasons.map((reason) => printable(`Incomplete: ${reason}`)),
-      ...gapTexts(record.gaps),
-      ...defaultPeriodWarnings(record, args),
-    ],
+    [...reasons.map((reason) => printable(`Incomplete: ${reason}`)), ...gapTexts(record.gaps)],
     io,
+    MAX_WIDTH,
   );
 }

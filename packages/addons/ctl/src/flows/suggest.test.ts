@@ -5,7 +5,7 @@ import { test } from "node:test";
 import type { FlowPeer, RecordedFlow } from "@bulrush/proto/flows";
 import { testFlow, testPeer, testRecord } from "@bulrush/proto/testing";
 import { tempDirectory } from "@bulrush/testkit";
-import { runCli, TESTDATA } from "../testing/run-cli.ts";
+import { type CliResult, runCli as runWrapped, TESTDATA, unwrapMessages } from "../testing/run-cli.ts";
 
 const CLUSTER = join(TESTDATA, "suggest", "cluster.yaml");
 const DRAFT = join(tempDirectory(), "draft.yaml");
@@ -36,6 +36,11 @@ const FLOWS: readonly RecordedFlow[] = [
   ingress({ kind: "hidden", namespace: "audit", name: "", address: "" }, DB, { port: 9000 }),
   ingress({ ...external("10.244.2.77"), kind: "unknown" }, DB, { port: 5432 }),
 ];
+
+async function runCli(...args: Parameters<typeof runWrapped>): Promise<CliResult> {
+  const result = await runWrapped(...args);
+  return { ...result, err: unwrapMessages(result.err) };
+}
 
 function suggest(flows: readonly RecordedFlow[], ...options: string[]) {
   return runCli(
@@ -304,7 +309,7 @@ test("each workload has all of its rules in one policy, so that no order of writ
   const flows = [...both(a, b), ...[a, b].map((from) => testFlow(from, DNS, { protocol: "udp", port: 53 }))];
   const { out, broken } = await tryDraft([a, b].map(deployment), flows, [...flows, testFlow(b, external("192.0.2.1"))]);
   assert.deepEqual(broken, ["shop/b -> 192.0.2.1 TCP 80"]);
-  assert.deepEqual(out.match(/name: \S+$|deny-all: \w+/gm), ["name: a", "deny-all: Ingress", "name: b"]);
+  assert.deepEqual(out.match(/(?<= )name: \S+$|deny-all: \w+/gm), ["name: a", "deny-all: Ingress", "name: b"]);
 });
 
 test("repeated one-way UDP and random ports are allowed, and probes neither get a rule nor fail diff", async () => {

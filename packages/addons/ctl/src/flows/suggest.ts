@@ -11,9 +11,10 @@ import { inputError, usageError } from "../errors.ts";
 import { readStateWithResources } from "../input/cluster-state.ts";
 import { FILE_OPTION, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
 import { EXCLUDE_OPTION } from "../input/repository.ts";
+import { MAX_WIDTH } from "../output/wrap.ts";
 import { findDatastore, needsDirectory } from "../standalone/find-host.ts";
 import { listRegistrations } from "./list-registrations.ts";
-import { defaultPeriodWarnings, minCoverage, periodText, readRecordedFlows, RECORD_OPTIONS } from "./read-record.ts";
+import { defaultPeriodWarnings, minCoverage, readRecordedFlows, RECORD_OPTIONS, reportPeriod } from "./read-record.ts";
 
 const KINDS = ["kubernetes", "calico"] as const;
 const NO_CALICO = `You may not write Calico policies, so the draft is that of --kind kubernetes. To allow domain names or ICMP, ask for the role bulrush-calico-edit (${TENANT_GUIDE})`;
@@ -58,8 +59,8 @@ export const suggest: Command = {
       throw usageError(`--kind ${args.get("kind")} is neither kubernetes nor calico`);
     const namespace = await selectedNamespace(args, io);
     const record = await readRecordedFlows(args, io, { namespaces: [namespace] });
-    await io.err.write(`Observed ${periodText(record)}.\n`);
-    await reportWarnings(defaultPeriodWarnings(record, args), io);
+    await reportPeriod(record, io);
+    await reportWarnings(defaultPeriodWarnings(record, args), io, MAX_WIDTH);
     if (record.namespaces?.includes(namespace) === false)
       throw inputError(
         `The record was not saved for namespace ${namespace}. Use -n ${printable(record.namespaces.join(" or -n "))}`,
@@ -72,10 +73,10 @@ export const suggest: Command = {
     let draft = suggestPolicies(input);
     const addsCalico = kind === undefined && draft.hasCalicoPolicies;
     if (addsCalico && state.isPartial && !(await mayWriteCalicoPolicies(namespace, io))) {
-      await reportNotes([NO_CALICO], io);
+      await reportNotes([NO_CALICO], io, MAX_WIDTH);
       draft = suggestPolicies({ ...input, kind: "kubernetes" });
     }
-    await reportNotes(draft.notes, io);
+    await reportNotes(draft.notes, io, MAX_WIDTH);
     const gaps = whyIncomplete(record, [namespace], minCoverage(args));
     const warnings = [
       ...(draft.broken.length > 0 ? [`Breaks ${formatList(draft.broken, 20)}. Add rules for these connections`] : []),
@@ -84,9 +85,9 @@ export const suggest: Command = {
         .map((reason) => `Incomplete: ${reason}. Observe for longer; "bulrushctl flows" lists the gaps`),
       ...draft.warnings,
     ];
-    await reportWarnings(state.warnings, io);
-    if (forbidden.length > 0) await reportWarnings([unreadRegistrationsWarning(forbidden, namespace)], io);
-    await reportWarnings(warnings, io);
+    await reportWarnings(state.warnings, io, MAX_WIDTH);
+    if (forbidden.length > 0) await reportWarnings([unreadRegistrationsWarning(forbidden, namespace)], io, MAX_WIDTH);
+    await reportWarnings(warnings, io, MAX_WIDTH);
     if (draft.problems.length > 0) throw inputError(`The draft is not valid: ${printable(draft.problems.join("; "))}`);
     if (draft.workloads === 0)
       throw inputError(`Nothing to draft: no workload in namespace ${namespace} has recorded traffic`);

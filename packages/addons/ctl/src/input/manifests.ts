@@ -23,6 +23,7 @@ import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError, usageError } from "../errors.ts";
+import { writeMessage } from "../output/wrap.ts";
 
 export const FILE_OPTION: OptionSpec = {
   name: "file",
@@ -212,7 +213,7 @@ export async function reportProblems(problems: readonly Problem[], io: CommandIo
   for (const problem of problems) {
     const label = problem.severity === "error" ? io.err.style("red", "error:") : io.err.style("yellow", "warning:");
     const code = problem.code === undefined ? "" : io.err.style("dim", ` [${problem.code}]`);
-    await io.err.write(`${label} ${formatProblem(problem)}${code}\n`);
+    await writeMessage(io.err, `${label} ${formatProblem(problem)}${code}`);
   }
   // The streams are buffered separately, and the result on standard output should come last.
   await io.err.flush();

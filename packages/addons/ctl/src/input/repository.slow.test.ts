@@ -17,7 +17,7 @@ const FLOW = "--from default/web --to default/db -p 80";
 const INGRESS = "{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: web}}";
 
 const CASES: readonly (readonly [line: string, code: number, output: RegExp, input?: string])[] = [
-  [`explain -f @admin-policy/app.yaml ${FLOW}`, 0, /ingress: deny by ingress rule 1 of AdminNetworkPolicy stop/],
+  [`explain -f @admin-policy/app.yaml ${FLOW}`, 0, /ingress: deny by AdminNetworkPolicy stop ingress\[0\]/],
   [`explain -f @admin-policy/nodes.yaml ${FLOW} -o json`, 0, /^ {2}"verdict": "allow"/m],
   ["validate -f @ingress-refused/app.yaml", 0, /^3 resources, all valid\nnote: Skipped 1 object .*Ingress/],
   ["test @ingress-refused/tests.yaml", 0, /1 passed/],

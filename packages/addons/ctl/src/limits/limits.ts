@@ -21,6 +21,8 @@ import { wholeNumber } from "../cli/option-values.ts";
 import { usageError } from "../errors.ts";
 import { printReplicas } from "../fleet/print-replicas.ts";
 import { printValue, withOutputFormat } from "../output/format.ts";
+import { formatField } from "../output/table.ts";
+import { writeMessage } from "../output/wrap.ts";
 import { readFleetLimits, SET_OPTIONS, setLimits } from "./set-limits.ts";
 
 /** The options that describe a planned cluster, which `limits set` does not accept. */
@@ -100,13 +102,13 @@ export const limits: Command = withOutputFormat({
     if (format === "text") {
       const isPlanned = [...PLAN_OPTIONS, "lower", "upper"].some((name) => args.has(name));
       if (live !== undefined && !isPlanned) {
-        await printReplicas(live, [], io.out);
+        await printReplicas(live, [], "text", io);
         await io.out.write("\n");
       }
       await io.out.write(formatForecast(inputs, forecast, live, isPlanned));
       // The row about failover says the same as this warning.
       for (const { message } of forecast.warnings.filter(({ code }) => code !== "drops-healthy-without-one"))
-        await io.out.write(`${io.out.style("yellow", "warning:")} ${message}\n`);
+        await writeMessage(io.out, `${io.out.style("yellow", "warning:")} ${message}`);
       // Helm values mean nothing to replicas that read typha.cfg.
       const usesChart = live === undefined || live.status.limits.configMapUid !== undefined;
       await io.out.write(formatRecommendation(recommendation, inputs.typhas, usesChart));
@@ -168,5 +170,5 @@ function formatForecast(
       ? [["tuned", `${tuned.join(", ")} (by limits set, in place of the chart's values)`] as const]
       : []),
   ];
-  return rows.map(([name, value]) => `${name.padEnd(10)}${value}\n`).join("");
+  return rows.map(([name, value]) => formatField(name, value, 10)).join("");
 }

@@ -23,6 +23,8 @@ import { findInstallation, type Installation } from "../cluster/installation.ts"
 import { inputError, usageError } from "../errors.ts";
 import { type AdminClient, anyTypha, findTyphas } from "../fleet/admin-client.ts";
 import { printValue } from "../output/format.ts";
+import { formatField } from "../output/table.ts";
+import { writeMessage } from "../output/wrap.ts";
 
 /** How long `limits set` waits for every replica to use the new limits, unless `--timeout` is set. */
 const DEFAULT_TIMEOUT_SECONDS = 90;
@@ -193,8 +195,8 @@ async function printPlan(
     ["limit", `${change(previousLimit, limit)} connections per Typha (${reason})`],
     ["moves", `${about}${moves} of ${total} connections ${isDryRun ? "would" : "will"} move because of this change`],
   ] as const;
-  for (const [name, value] of rows) await out.write(`${name.padEnd(22)}${value}\n`);
-  for (const { message } of warnings) await out.write(`${out.style("yellow", "warning:")} ${message}\n`);
+  for (const [name, value] of rows) await out.write(formatField(name, value, 22));
+  for (const { message } of warnings) await writeMessage(out, `${out.style("yellow", "warning:")} ${message}`);
   await out.flush();
 }
 

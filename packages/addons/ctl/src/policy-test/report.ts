@@ -78,11 +78,13 @@ function flowLines({ flow, error, verdict, differences }: FlowResult, out: Pick<
       `  ${out.style("red", `+ actual   ${field}: ${actual}`)}`,
     );
   const sides = [
-    ...(["egress", "ingress"] as const).map((direction) => [direction, verdict?.[direction]] as const),
-    ...(verdict?.hosts ?? []).map((host) => [`${host.direction} at host endpoint ${host.endpoint}`, host] as const),
+    ...(["egress", "ingress"] as const).map((direction) => [direction, direction, verdict?.[direction]] as const),
+    ...(verdict?.hosts ?? []).map(
+      (host) => [`${host.direction} at host endpoint ${host.endpoint}`, host.direction, host] as const,
+    ),
   ];
-  for (const [label, side] of sides)
-    for (const line of side === undefined ? [] : sideLines(label, side, out, false)) lines.push(`  ${line}`);
+  for (const [label, direction, side] of sides)
+    for (const line of side === undefined ? [] : sideLines(label, direction, side, out, false)) lines.push(`  ${line}`);
   if (verdict !== undefined)
     for (const line of [...nodeEndsText(verdict), ...(verdict.notes ?? []).map((note) => `note: ${note}`)])
       lines.push(`  ${line}`);

@@ -1,5 +1,7 @@
 import {
   decidedBy,
+  inCurrentNotation,
+  ruleLabelIn,
   type FlowText,
   type FlowVerdict,
   type HostVerdict,
@@ -65,6 +67,15 @@ export function isFailed({ error, differences }: FlowResult): boolean {
   return error !== undefined || differences.length > 0;
 }
 
+type DirectedSide = Outcome & Pick<SideVerdict, "isolatedBy"> & Pick<HostVerdict, "direction">;
+
+function sidesOf({ egress, ingress, hosts = [] }: FlowVerdict): DirectedSide[] {
+  const sides: DirectedSide[] = [];
+  if (egress !== undefined) sides.push({ ...egress, direction: "egress" });
+  if (ingress !== undefined) sides.push({ ...ingress, direction: "ingress" });
+  return [...sides, ...hosts];
+}
+
 function differencesOf(test: PolicyTest, verdict: FlowVerdict): Difference[] {
   const out: Difference[] = [];
   const compare = (field: string, expected: string | undefined, actual: string): void => {
@@ -73,7 +84,7 @@ function differencesOf(test: PolicyTest, verdict: FlowVerdict): Difference[] {
   compare("verdict", test.expect, verdict.verdict);
   if (test.by !== undefined) {
     const by = test.by;
-    const sides = [verdict.egress, verdict.ingress, ...(verdict.hosts ?? [])].filter((side) => side !== undefined);
+    const sides = sidesOf(verdict);
     // The expected deciding policy (`by`) must match on a side of the flow that agrees with the overall verdict: a
     // denying side for deny, or any side for allow.
     const deciding = sides.filter((side) => side.verdict === verdict.verdict);
@@ -89,8 +100,8 @@ function differencesOf(test: PolicyTest, verdict: FlowVerdict): Difference[] {
       continue;
     }
     compare(direction, expect, side.verdict);
-    if (by !== undefined && !isDecidedBy(by, expect, side))
-      out.push({ field: `${direction} by`, expected: by, actual: deciderText(side) });
+    if (by !== undefined && !isDecidedBy(by, expect, { ...side, direction }))
+      out.push({ field: `${direction} by`, expected: by, actual: deciderText({ ...side, direction }) });
   }
   compare("with staged policies enforced", test.staged, verdict.staged ?? verdict.verdict);
   return out;
@@ -101,20 +112,23 @@ function differencesOf(test: PolicyTest, verdict: FlowVerdict): Difference[] {
  * and leading name segments. A NetworkPolicy that isolates the pod counts only if the test expects a deny, because
  * `by` alone means that one of its rules allows the flow.
  */
-function isDecidedBy(text: string, expect: string | undefined, side: SideVerdict | HostVerdict): boolean {
+function isDecidedBy(text: string, expect: string | undefined, side: DirectedSide): boolean {
   const isNamed = (policy: string, name: string): boolean =>
     policy === name || policyName(policy) === name || policy.endsWith(`/${name}`);
   if (text === side.by || (text === "default" && side.by?.startsWith("default "))) return true;
   if (expect === "deny" && side.isolatedBy?.some((policy) => isNamed(policy, text))) return true;
   if (side.policy === "")
     return side.tier !== "" && [`tier ${side.tier}`, `the end of tier ${side.tier}`].includes(text);
-  // The full form is "NAME, rule 2 (tier TIER)".
-  const [, name = "", rule, tier] = /^(.*?)(?:, rule (\d+))?(?: \(tier (.*)\))?$/.exec(text) ?? [];
+  const cause = decidedBy(side, side.direction);
+  const expected = inCurrentNotation(text, side.direction);
+  if (expected === cause) return true;
+  // The full form is "NAME ingress[2] (tier TIER)".
+  const [, name = "", rule, tier] = /^(.*?)(?: (\w+\[\d+\]))?(?: \(tier (.*)\))?$/.exec(expected) ?? [];
   if (tier !== undefined && tier !== side.tier) return false;
-  if (rule !== undefined && Number(rule) !== side.rule) return false;
+  if (rule !== undefined && rule !== ruleLabelIn(cause)) return false;
   return isNamed(side.policy, name);
 }
 
-function deciderText(side: Outcome): string {
-  return decidedBy(side) || side.why;
+function deciderText(side: DirectedSide): string {
+  return decidedBy(side, side.direction) || side.why;
 }

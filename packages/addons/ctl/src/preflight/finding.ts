@@ -27,9 +27,15 @@ export function orPass(findings: readonly PreflightFinding[], message: string): 
   return findings.length > 0 ? findings : [pass(message)];
 }
 
+const NOT_CHECKED = "Not checked: ";
+
 /** Returns the finding of a check that this invocation cannot make. */
 export function notChecked(reason: string, remedy: string): readonly PreflightFinding[] {
-  return [warn(`Not checked: ${reason}`, remedy)];
+  return [warn(NOT_CHECKED + reason, remedy)];
+}
+
+export function isNotChecked({ message }: PreflightFinding): boolean {
+  return message.startsWith(NOT_CHECKED);
 }
 
 /** Runs the checks in order. A check that cannot read its input fails with `remedy`, and the others still run. */

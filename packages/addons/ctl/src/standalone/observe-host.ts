@@ -7,6 +7,7 @@ import type { ComparedKV, FleetProblem } from "@bulrush/proto/admin";
 import { queryAgent } from "../agent/agent-client.ts";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo, Output } from "../cli/io.ts";
+import { formatSummary } from "../output/table.ts";
 import { withProgress } from "../cli/progress.ts";
 import { withoutStoreFields } from "../store/exportable.ts";
 
@@ -121,7 +122,7 @@ function assessHost(host: StandaloneReport, differing: readonly string[], nowMs:
 }
 
 /** Prints the directory, the protected and other interfaces, and the failsafe ports. */
-export async function printHost(host: StandaloneReport, manager: string, out: Output): Promise<void> {
+export async function printHost(host: StandaloneReport, manager: string | undefined, out: Output): Promise<void> {
   const list = (items: readonly string[]): string => items.join(", ") || "none";
   const endpoints = host.endpoints.map(({ name, interfaceName, addresses, status = "not reported yet" }) => {
     const state = status === "error" ? "not enforced" : status;
@@ -133,8 +134,7 @@ export async function printHost(host: StandaloneReport, manager: string, out: Ou
     ...(host.otherInterfaces.length > 0 && { "No policy on": list(host.otherInterfaces) }),
     "Failsafe in": list(host.failsafePorts.inbound),
     "Failsafe out": list(host.failsafePorts.outbound),
-    Manager: manager,
+    ...(manager !== undefined && { Manager: manager }),
   };
-  const lines = Object.entries(rows).map(([name, text]) => `${`${name}:`.padEnd(14)}${printable(text)}\n`);
-  await out.write(`\n${lines.join("")}`);
+  await out.write(`\n${formatSummary(rows)}`);
 }

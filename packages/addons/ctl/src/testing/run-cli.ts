@@ -52,3 +52,8 @@ export async function spawnCli(
   } = await run(options)`${process.execPath} --conditions=bulrush-source ${BIN} ${argv}`;
   return { code: exitCode, out: stdout, err: stderr };
 }
+
+/** Joins the lines of each wrapped warning or note, so that a test does not depend on where they break. */
+export function unwrapMessages(text: string): string {
+  return text.replace(/^(?:warning|note): .*(?:\n {2}\S.*)+/gm, (message) => message.replaceAll("\n  ", " "));
+}

@@ -22,5 +22,5 @@ tests:
     to: 169.254.169.254
     port: 80
     expect: deny
-    by: GlobalNetworkPolicy/no-metadata, rule 0
+    by: GlobalNetworkPolicy/no-metadata egress[0]
     egress: deny

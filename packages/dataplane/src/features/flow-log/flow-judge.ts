@@ -136,7 +136,7 @@ export class FlowJudge {
       return { ...ALLOWED, verdict: "deny", builtIn: source.rule, by: `built-in rule ${source.rule}` };
     const policy = loggedPolicyId(source.policy, this.#load().policyIds);
     const rule = { tier: source.tier, policy, rule: policy === "" ? null : Number(source.rule.slice("rule ".length)) };
-    return { verdict: "deny", ...rule, by: decidedBy(rule) };
+    return { verdict: "deny", ...rule, by: decidedBy(rule, source.direction) };
   }
 
   #evaluate({ direction, flow, origin, peer, pod }: Tally, denial: FlowDecision | undefined): Verdicts {
@@ -144,15 +144,16 @@ export class FlowJudge {
     const [from, to] = direction === "egress" ? [pod, peer] : [peer, pod];
     const pods = { from: from?.workload, to: to?.workload };
     const found = this.evaluator.decideEnd(flow, direction, pods);
-    if (this.#options.config.ShadowMode) return { decision: ALLOWED, ...(found && { staged: describe(found) }) };
+    if (this.#options.config.ShadowMode)
+      return { decision: ALLOWED, ...(found && { staged: describe(found, direction) }) };
     // The kernel's verdict stands if the model differs, as for a connection that an earlier policy admitted.
     const isLog = typeof origin === "object" && origin.verdict === "log";
     const agrees = found !== undefined && (denial ? isSameRule(found, denial) : isLog || found.verdict === "allow");
-    const decision = agrees ? describe(found) : (denial ?? ALLOWED);
+    const decision = agrees ? describe(found, direction) : (denial ?? ALLOWED);
     if (!this.#hasSeenStaged && !this.#replaced?.size) return { decision };
     const staged = this.evaluator.decideEnd(flow, direction, pods, this.#replaced ?? new Set());
     const applies = staged !== undefined && (staged.isStaged === true || staged.verdict !== found?.verdict);
-    return applies ? { decision, staged: describe(staged) } : { decision };
+    return applies ? { decision, staged: describe(staged, direction) } : { decision };
   }
 
   #load(): LoadedPolicy {
@@ -171,7 +172,14 @@ function isSameRule({ policy, rule, tier, verdict }: NodeDecision, denial: FlowD
   return verdict === "deny" && policy === denial.policy && rule === denial.rule && loggedTierName(tier) === denial.tier;
 }
 
-function describe(found: NodeDecision): FlowDecision {
+function describe(found: NodeDecision, direction: FlowSource["direction"]): FlowDecision {
   const { isolatedBy, policy, rule, tier, verdict, why } = found;
-  return { verdict, tier, policy, rule, by: decidedBy(found) || why, ...(isolatedBy && { isolatedBy }) };
+  return {
+    verdict,
+    tier,
+    policy,
+    rule,
+    by: decidedBy(found, found.direction ?? direction) || why,
+    ...(isolatedBy && { isolatedBy }),
+  };
 }

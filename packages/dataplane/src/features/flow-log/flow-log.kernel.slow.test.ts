@@ -233,8 +233,8 @@ kernelTests(import.meta.filename, () => {
         loggedBy,
       ]),
       {
-        "80 allow ingress rule 1 of NetworkPolicy default/db deny NetworkPolicy/default/audit": "1/1",
-        "7 deny NetworkPolicy/default/audit, rule 1 (tier first) deny": "1/0",
+        "80 allow NetworkPolicy default/db ingress[0] deny NetworkPolicy/default/audit": "1/1",
+        "7 deny NetworkPolicy/default/audit ingress[1] (tier first) deny": "1/0",
         "8 deny NetworkPolicy default/db (no rule allows it) allow": "1/0",
         "81 allow default (a node may reach its own pods)": "1/1",
       },

@@ -61,14 +61,14 @@ const CASES: readonly (readonly [string | undefined, string, number, string?])[]
   ["web", "fd65::2", 81, DB_ISOLATED],
   ["web", "10.65.0.2", 65_000, DB_ISOLATED],
   ["web", "192.168.7.2", 80],
-  ["web", "192.168.7.2", 82, "default/web egress: gnp/web rule 1"],
+  ["web", "192.168.7.2", 82, "default/web egress: gnp/web egress[1]"],
   ["ext", "fd65::2", 81, DB_ISOLATED],
   // Services. Port 1 leads to db:80, and port 80 to db:81.
   ["web", "10.96.0.1", 1],
   ["web", "10.96.0.1", 80, DB_ISOLATED],
   ["db", "10.96.0.1", 80],
   ["ext", "192.168.7.1", 30_000],
-  ["ext", "192.168.7.1", 30_001, "hostendpoint:uplink ingress: gnp/edge rule 0"],
+  ["ext", "192.168.7.1", 30_001, "hostendpoint:uplink ingress: gnp/edge ingress[0]"],
   // Kubelet probes.
   [undefined, "10.65.0.2", 81],
   [undefined, "fd65::2", 81],
@@ -80,7 +80,7 @@ const CASES: readonly (readonly [string | undefined, string, number, string?])[]
   ["ext", "192.168.7.1", 81, "hostendpoint:uplink ingress: end of tier default (gnp/host)"],
   ["ext", "fd07::1", 81, "hostendpoint:uplink ingress: end of tier default (gnp/host)"],
   [undefined, "192.168.7.2", 80],
-  [undefined, "192.168.7.2", 81, "hostendpoint:uplink egress: gnp/host rule 0"],
+  [undefined, "192.168.7.2", 81, "hostendpoint:uplink egress: gnp/host egress[0]"],
   ["ext", "10.65.0.3", 80, " : Unknown interface"],
 ];
 
@@ -178,7 +178,7 @@ kernelTests(import.meta.filename, () => {
     lab.run("ip netns exec web sysctl -qw net.ipv4.ip_local_port_range=32768\t60999");
     const deny = rule("deny", { ...tcp(80), src_ports: [{ first: 5001, last: 5001 }] });
     const { denied, evaluated } = await shadow([...STATE, policy(DB, [deny, rule("allow")])]);
-    assert.deepEqual([evaluated, denied.map(({ by }) => by)], [3, ["ingress rule 1 of NetworkPolicy default/db"]]);
+    assert.deepEqual([evaluated, denied.map(({ by }) => by)], [3, ["NetworkPolicy default/db ingress[0]"]]);
   });
 
   test("evaluates ICMP by type", options, async () => {
@@ -219,7 +219,7 @@ kernelTests(import.meta.filename, () => {
     const connect = () => Promise.all([80, 81, 82].map((port) => lab.connect(undefined, "127.0.0.1", port)));
     await connect();
     assert.deepEqual((await shadow(state)).denied.map(describe).sort(), [
-      "hostendpoint:all egress: gnp/host rule 0",
+      "hostendpoint:all egress: gnp/host egress[0]",
       "hostendpoint:all ingress: end of tier default (gnp/host)",
     ]);
     const { send, stop } = startKernelDataplane(SETTINGS);

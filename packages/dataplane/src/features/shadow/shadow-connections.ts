@@ -2,7 +2,7 @@ import { formatList, joinHostPort } from "@bulrush/base";
 import type { DataplaneState } from "@bulrush/calc";
 import { isStaged, policyIdText } from "@bulrush/calc/id-text";
 import type { ConntrackFlow } from "@bulrush/netlink";
-import type { NodeDecision } from "@bulrush/verdict/node";
+import { type NodeDecision, ruleLabel } from "@bulrush/verdict/node";
 import type { DeniedConnection, ShadowReport } from "../../api/shadow-report.ts";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import { shortPolicyId } from "../policy/render/names.ts";
@@ -63,7 +63,8 @@ function describeRule({ by, direction, policy, rule, tier, tiers, why }: NodeDec
   if (by !== undefined || direction === undefined) return by ?? why;
   const ids = tiers?.find(({ name }) => name === tier)?.[`${direction}_policies`].filter((id) => !isStaged(id)) ?? [];
   const id = ids.find((candidate) => policyIdText(candidate) === policy);
-  if (policy !== "") return `${id === undefined ? policy.replace("/", " ") : shortPolicyId(id)} rule ${rule}`;
+  if (rule !== null)
+    return `${id === undefined ? policy.replace("/", " ") : shortPolicyId(id)} ${ruleLabel(direction, rule)}`;
   if (tier === "") return "no policy or profile allows it";
   return `end of tier ${tier} (${formatList(ids.map(shortPolicyId), MAX_NAMES)})`;
 }

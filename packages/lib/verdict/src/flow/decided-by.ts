@@ -1,15 +1,20 @@
+import type { Direction } from "@bulrush/model";
 import type { Outcome } from "./flow.ts";
+import { isKubernetesPolicy, policyName } from "./kubernetes-cause.ts";
+import { ruleLabel } from "./rule-label.ts";
 
 /**
  * Formats the cause of a verdict or step, to follow "allow by" or "deny by". Returns "" if no policy or tier decided.
  *
- * - Kubernetes: "ingress rule 1 of NetworkPolicy shop/db", "NetworkPolicy shop/db (no rule allows it)" or "default (the
- *   pod is not isolated)".
- * - Calico: "GlobalNetworkPolicy/p, rule 0 (tier t)" or "the end of tier t".
+ * - Kubernetes: "NetworkPolicy shop/db ingress[0]", "NetworkPolicy shop/db (no rule allows it)" or "default (the pod is
+ *   not isolated)".
+ * - Calico: "GlobalNetworkPolicy/p ingress[0] (tier t)" or "the end of tier t".
  */
-export function decidedBy(side: Pick<Outcome, "tier" | "policy" | "rule" | "by">): string {
+export function decidedBy(side: Pick<Outcome, "tier" | "policy" | "rule" | "by">, direction: Direction): string {
   if (side.by !== undefined) return side.by;
-  const rule = side.rule === null ? "" : `, rule ${side.rule}`;
+  // A Kubernetes rule converts to several rules, so `side.rule` is not its position in the manifest.
+  if (isKubernetesPolicy(side.policy)) return policyName(side.policy);
+  const rule = side.rule === null ? "" : ` ${ruleLabel(direction, side.rule)}`;
   const tier = side.tier === "" ? "" : ` (tier ${side.tier})`;
   if (side.policy !== "") return `${side.policy}${rule}${tier}`;
   return side.tier === "" ? "" : `the end of tier ${side.tier}`;

@@ -6,6 +6,7 @@ import type { DataplaneRule, TierInfo } from "@bulrush/proto";
 import { type ExplainStep, type Outcome, ruleListOf, type SideVerdict } from "./flow.ts";
 import { kubernetesCause, ruleIndex } from "./kubernetes-cause.ts";
 import { type RuleContext, matchRule } from "./match-rule.ts";
+import { ruleLabel } from "./rule-label.ts";
 
 /** The tiers and profiles that apply to a packet at one stage of its path. */
 export interface PolicyLists {
@@ -62,7 +63,7 @@ export function evaluatePolicies(context: RuleContext, lists: PolicyLists, optio
   for (const tier of lists.tiers) {
     const result = evaluateTier(evaluation, tier);
     if (result === "pass" || result === "empty") continue;
-    if (result !== "end") return toVerdict(result, `${result.policy} rule ${result.rule} ${verb(result)} it`);
+    if (result !== "end") return toVerdict(result, `${result.policy} ${ruleDecision(result, lists.direction)}`);
     if (lists.defaults === "none" || isExcluded(evaluation, { tier: tier.name, policy: "", rule: null })) continue;
     const passes = tier.default_action === "Pass";
     const why = passes
@@ -85,7 +86,7 @@ export function evaluatePolicies(context: RuleContext, lists: PolicyLists, optio
     const rules = context.state.profiles.get(name)?.[ruleListOf(lists.direction)];
     const result = evaluateRules(evaluation, "", `profile/${name}`, rules ?? []);
     if (result === undefined || result.action === "pass") continue;
-    return toVerdict(result, `profile ${name} rule ${result.rule} ${verb(result)} it`);
+    return toVerdict(result, `profile ${name} ${ruleDecision(result, lists.direction)}`);
   }
   const why =
     lists.profiles.length === 0
@@ -181,6 +182,7 @@ function defaultStep(tier: string, action: "pass" | "deny", why: string): Explai
   return { tier, policy: "", rule: null, outcome: "ended", action, why };
 }
 
-function verb({ action }: ExplainStep): string {
-  return action === "allow" ? "allows" : "denies";
+/** Returns "ingress[0] allows it". */
+function ruleDecision({ action, rule }: ExplainStep, direction: Direction): string {
+  return `${ruleLabel(direction, rule ?? 0)} ${action === "allow" ? "allows" : "denies"} it`;
 }

@@ -109,7 +109,7 @@ export interface Decision {
   /** The zero-based index of the deciding rule after conversion, as in counters and flow logs, or null. */
   readonly rule: number | null;
   /**
-   * The cause in the terms of Kubernetes policies, such as "ingress rule 1 of NetworkPolicy shop/db". Absent if a Calico
+   * The cause in the terms of Kubernetes policies, such as "NetworkPolicy shop/db ingress[0]". Absent if a Calico
    * policy, tier or built-in rule is the cause. `decidedBy` formats either kind.
    */
   readonly by?: string;

@@ -3,6 +3,7 @@ import { type Direction, NAMESPACE_PROFILE_PREFIX, ruleCounts } from "@bulrush/m
 import type { TierInfo } from "@bulrush/proto";
 import { type ExplainStep, ruleListOf, type SideVerdict } from "./flow.ts";
 import type { EvaluatedRules } from "./match-rule.ts";
+import { ruleLabel } from "./rule-label.ts";
 
 type RuleId = Pick<ExplainStep, "policy" | "rule">;
 
@@ -27,12 +28,12 @@ export function ruleIndex(state: EvaluatedRules, direction: Direction, { policy,
   );
 }
 
-/** Names a rule of a Kubernetes policy, counting from 1: `ingress rule 2 ("name") of ClusterNetworkPolicy p`. */
+/** Names a rule of a Kubernetes policy: `ClusterNetworkPolicy p ingress[1] ("name")`. */
 export function ruleName(state: EvaluatedRules, direction: Direction, id: RuleId): string {
   const rules = state.policies.get(id.policy)?.policy[ruleListOf(direction)];
   const name = rules?.[id.rule ?? 0]?.metadata?.annotations.get("name");
-  const number = (ruleIndex(state, direction, id) ?? 0) + 1;
-  return `${direction} rule ${number}${name === undefined ? "" : ` (${JSON.stringify(name)})`} of ${policyName(id.policy)}`;
+  const label = ruleLabel(direction, ruleIndex(state, direction, id) ?? 0);
+  return `${policyName(id.policy)} ${label}${name === undefined ? "" : ` (${JSON.stringify(name)})`}`;
 }
 
 /**

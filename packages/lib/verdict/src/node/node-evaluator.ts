@@ -18,6 +18,7 @@ import { findReplacedPolicies } from "../flow/what-if.ts";
 
 export { BUILT_IN_DROPS, type DropName } from "../flow/built-in-drops.ts";
 export { decidedBy } from "../flow/decided-by.ts";
+export { ruleLabel } from "../flow/rule-label.ts";
 export type { TunnelDevice } from "../flow/kernel-tunnels.ts";
 export type { IpSetLookup } from "../flow/match-rule.ts";
 

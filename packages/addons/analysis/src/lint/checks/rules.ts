@@ -1,4 +1,5 @@
 import { type FieldPath, isClusterKind } from "@bulrush/model";
+import { ruleLabel } from "@bulrush/verdict";
 import type { LintContext } from "../context.ts";
 import { actionOf, type DirectionView, isUnconditional, type PolicyView, selectsEveryPod } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
@@ -71,13 +72,13 @@ function* logWarnings(
   yield { code: "only-log-rules", entry, path: ["spec", direction], message: `All rules only log: ${consequence}` };
 }
 
-function* unreachableWarnings({ entry }: PolicyView, { rules }: DirectionView): Iterable<Warning> {
+function* unreachableWarnings({ entry }: PolicyView, { direction, rules }: DirectionView): Iterable<Warning> {
   const last = rules.findIndex(({ v1 }) => v1.some((rule) => actionOf(rule) !== "log" && isUnconditional(rule)));
   const next = last < 0 ? undefined : rules[last + 1];
   if (next === undefined) return;
   const unreachableCount = rules.length - last - 1;
   const subject =
     unreachableCount === 1 ? "This rule is" : `This rule and all later rules (${unreachableCount} rules) are`;
-  const message = `${subject} unreachable because rule ${last} matches all traffic`;
+  const message = `${subject} unreachable because ${ruleLabel(direction, last)} matches all traffic`;
   yield { code: "unreachable-rule", entry, path: next.path, message };
 }

@@ -1,5 +1,6 @@
 /** Converts between a flow and its columns. */
 import { type FlowDecision, isOwnNode, localEnd, type RecordedFlow } from "@bulrush/proto/flows";
+import { inCurrentNotation } from "@bulrush/verdict";
 import { flag, type FlowRow, type IsolatingPolicyRow, type FlowSide } from "./schema.ts";
 
 /** The columns that the writer decides, as opposed to those that describe the connections. */
@@ -89,7 +90,7 @@ export function fromFlowRow(row: FlowRow, isolating: readonly IsolatingPolicyRow
       tier: row.tier,
       policy: row.policy,
       rule: row.rule_index,
-      by: row.cause,
+      by: inCurrentNotation(row.cause, row.direction),
       ...(row.built_in_rule !== null && { builtIn: row.built_in_rule }),
       ...isolation(false),
     },
@@ -99,7 +100,7 @@ export function fromFlowRow(row: FlowRow, isolating: readonly IsolatingPolicyRow
         tier: row.staged_tier ?? "",
         policy: row.staged_policy ?? "",
         rule: row.staged_rule_index,
-        by: row.staged_cause ?? "",
+        by: inCurrentNotation(row.staged_cause ?? "", row.direction),
         ...isolation(true),
       },
     }),
