@@ -11,7 +11,7 @@ export interface DemoArguments {
   readonly json: boolean;
   /** Path of the manifest file or directory. */
   readonly path: string;
-  /** True if the demo drafts the policies of the sample's shop, instead of running the manifests as they are. */
+  /** True if the demo shows its two parts with the sample, instead of running the manifests as they are. */
   readonly hasStory: boolean;
   /** The datastore that Typha reads. Kubernetes and etcd are populated from the manifests. */
   readonly datastore: DemoDatastore;
@@ -19,21 +19,23 @@ export interface DemoArguments {
 
 export const DEMO_HELP = `Usage: npm start -- [--once] [-f PATH] [-o json] [--datastore file|kubernetes|etcdv3]
 
-Run a small cluster on this machine, with two Typhas, the manager and one agent per node. Each Node, Pod and workload in
-the manifests becomes a network namespace, and each pod listens on its containerPorts.
+Run a small cluster on this machine, with three Typhas, the manager and one agent per node. Each Node, Pod and workload
+in the manifests becomes a network namespace, and each pod listens on its containerPorts.
 
-The demo starts with a copy of e2e/demo in which the namespace shop has no policies. It observes the shop's traffic,
-suggests policies, checks them, applies them with a deadline and confirms them. Before it confirms, it tests every
-connection between pods, prints a connectivity table and compares it with 'bulrushctl explain'.
+The first part shows the fan-out. It adds 58 Nodes with simulated agents to a copy of e2e/demo, and shows each Typha's
+connections and limit. It then adds a policy, kills a Typha, and starts it again.
 
-Edit a manifest to see the updated table and the propagation latency. Type 1 or 2 and press Enter to stop or start that
-Typha. The console is served at http://localhost:9087/, or on a free port if 9087 is in use.
+The second part observes the traffic of the namespace shop, drafts its policies, checks them, applies them with a
+deadline and confirms them. It also tests every connection between pods, and compares it with 'bulrushctl explain'.
+
+Afterward, edit a manifest to see the updated table and the propagation latency. Type 1, 2 or 3 and press Enter to kill
+or start that Typha. The console is at http://localhost:9087/, and bulrushctl finds the demo without flags.
 
 The demo does not change the host's network. Root is not required if unprivileged user namespaces are enabled. If
-namespaces are not available, only the Typhas and the manager run, and the verdicts are computed, not probed.
+namespaces are not available, all agents are simulated, and the verdicts are computed, not probed.
 
 Options:
-  -f, --file PATH     Run the manifests in this file or directory as they are, without drafting policies.
+  -f, --file PATH     Run the manifests in this file or directory as they are, instead of the two parts.
       --once          Exit after the first run. The exit code is 0 if there are connections and all match 'explain'.
   -o, --output json   Print the results as JSON. The last line is {"probed":true,"flows":[...]}.
       --datastore T   Use the file (default), kubernetes or etcdv3 datastore. The last two start a real kube-apiserver

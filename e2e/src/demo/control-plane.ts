@@ -1,30 +1,35 @@
 import assert from "node:assert/strict";
-import type { AddressInfo, NetConnectOpts } from "node:net";
+import type { NetConnectOpts } from "node:net";
 import { join } from "node:path";
+import { must } from "@bulrush/base";
+import { hasApplied } from "@bulrush/fleet";
 import type { Update } from "@bulrush/model";
+import type { ServerAddress } from "@bulrush/sync-client";
 import { freePorts, waitFor } from "@bulrush/testkit";
-import { fetchClients } from "../harness/endpoints.ts";
+import { fetchClients, fetchStatus } from "../harness/endpoints.ts";
 import { SyncObserver } from "../harness/lab/sync-observer.ts";
 import { ManagerProcess, managerEnv } from "../harness/manager.ts";
 import { type Env, Program } from "../harness/program.ts";
 import { type SyncTls, typhaTlsEnv } from "../harness/tls.ts";
-import { startRelay } from "./relay.ts";
+import type { ReplicaLoad } from "./fleet-load.ts";
 
-export const TYPHA_NAMES: readonly string[] = ["typha-1", "typha-2"];
-const HOST = "127.0.0.1";
+export const TYPHA_NAMES: readonly string[] = ["typha-1", "typha-2", "typha-3"];
+/** Shorter than the defaults, so that the demo does not take minutes. The minimum age of a connection follows the drop interval. */
+export const POLL_INTERVAL_SECONDS = 1;
+export const DROP_INTERVAL_SECONDS = 0.1;
 /** On a busy machine, starting the Typhas and the agents can take a minute. */
-const TIMEOUT_MS = 240_000;
+export const TIMEOUT_MS = 240_000;
 
 interface Replica {
   readonly name: string;
-  readonly syncPort: number;
+  readonly syncAddress: ServerAddress;
   readonly adminPort: number;
-  /** Undefined while the replica is stopped. */
-  running?: { readonly program: Program; readonly observer: SyncObserver } | undefined;
 }
 
 interface ControlPlaneOptions {
   readonly workDir: string;
+  /** The address on which the Typhas serve their clients. */
+  readonly host: string;
   readonly tls: SyncTls;
   /** The datastore's settings. */
   readonly env: Env;
@@ -32,12 +37,13 @@ interface ControlPlaneOptions {
   readonly managerEnv: Env;
 }
 
-/** The manager, and two Typhas on loopback that read one datastore and can be stopped and started one at a time. */
+/** The manager, and three Typhas that read one datastore and can be killed and started one at a time. */
 export class DemoControlPlane {
   readonly manager: ManagerProcess;
   readonly #options: ControlPlaneOptions;
   readonly #replicas: readonly Replica[];
-  #connections = 0;
+  /** The processes of the running replicas, oldest first. */
+  readonly #running = new Map<Replica, Program>();
 
   private constructor(options: ControlPlaneOptions, replicas: readonly Replica[], manager: ManagerProcess) {
     this.manager = manager;
@@ -47,83 +53,43 @@ export class DemoControlPlane {
 
   static async start(options: ControlPlaneOptions): Promise<DemoControlPlane> {
     const ports = await freePorts(2 * TYPHA_NAMES.length);
+    const nextPort = (): number => must(ports.pop(), "a free port");
     const replicas = TYPHA_NAMES.map(
-      (name): Replica => ({ name, syncPort: ports.pop() ?? 0, adminPort: ports.pop() ?? 0 }),
+      (name): Replica => ({ name, syncAddress: { host: options.host, port: nextPort() }, adminPort: nextPort() }),
     );
-    // The manager has its own relay, so that it does not take a turn from the agents.
-    const relay = await startRelay({ host: HOST, port: 0 }, () => {
-      const replica = replicas.find(({ running }) => running !== undefined);
-      return replica && { host: HOST, port: replica.syncPort };
-    });
-    const typha = { host: HOST, port: (relay.address() as AddressInfo).port };
     const manager = await ManagerProcess.start({
       ...options.env,
-      ...managerEnv(typha, options.tls),
+      ...managerEnv(must(replicas[0], "a replica").syncAddress, options.tls),
+      MANAGER_TYPHAADDR: addressListOf(replicas),
       ...options.managerEnv,
     });
     const plane = new DemoControlPlane(options, replicas, manager);
-    for (const replica of replicas) plane.#start(replica);
+    for (const name of TYPHA_NAMES) plane.startTypha(name);
     return plane;
   }
 
-  get #running(): Replica[] {
-    return this.#replicas.filter(({ running }) => running !== undefined);
+  get syncAddresses(): ServerAddress[] {
+    return this.#replicas.map(({ syncAddress }) => syncAddress);
   }
 
-  /** Returns the sync address of each running Typha in turn, as a Service does. */
-  nextSyncAddress(): NetConnectOpts | undefined {
-    const replica = this.#running[this.#connections++ % this.#running.length];
-    return replica && { host: HOST, port: replica.syncPort };
+  /** The sync addresses as the value of a setting. */
+  get addressList(): string {
+    return addressListOf(this.#replicas);
   }
 
-  /** Stops the named Typha, or starts it if it is stopped. The last running Typha is not stopped. */
-  async toggle(name: string): Promise<"started" | "stopped" | "last"> {
-    const replica = this.#replicas.find((other) => other.name === name);
-    assert.ok(replica !== undefined);
-    if (replica.running === undefined) {
-      this.#start(replica);
-      return "started";
-    }
-    if (this.#running.length === 1) return "last";
-    await this.#stop(replica);
-    return "stopped";
+  get runningNames(): string[] {
+    return Array.from(this.#running.keys(), ({ name }) => name);
   }
 
-  /**
-   * Waits until the running Typhas serve exactly `updates` and the agents of `hosts` have applied them. Returns the
-   * hosts of each running Typha.
-   */
-  async waitForSync(updates: readonly Update[], hosts: readonly string[]): Promise<Map<string, string[]>> {
-    const replicas = await Promise.all(
-      this.#running.map(async ({ adminPort, name, running }) => {
-        assert.ok(running !== undefined);
-        const failed = running.program.exited.then(() => running.program.assertRunning());
-        const sequence = await Promise.race([running.observer.waitForState(updates, TIMEOUT_MS), failed]);
-        return { adminPort, name, sequence: sequence ?? Infinity };
-      }),
-    );
-    const applied = async (): Promise<Map<string, string[]>> => {
-      const served = new Map<string, string[]>();
-      for (const { adminPort, name, sequence } of replicas) {
-        const current = (await fetchClients(adminPort)).filter((client) => (client.appliedSequence ?? -1) >= sequence);
-        served.set(
-          name,
-          hosts.filter((host) => current.some(({ hostname }) => hostname === host)),
-        );
-      }
-      for (const host of hosts) assert.ok([...served.values()].flat().includes(host), `${host} is behind`);
-      return served;
-    };
-    return waitFor("every agent has applied the manifests", applied, { timeoutMs: TIMEOUT_MS });
+  /** Returns the admin API of the replica that has run longest, because a new one may not be ready. */
+  adminAddress(): NetConnectOpts | undefined {
+    const [oldest] = this.#running.keys();
+    return oldest && { host: "127.0.0.1", port: oldest.adminPort };
   }
 
-  async stop(): Promise<void> {
-    await Promise.all([this.manager.stop(), ...this.#replicas.map((replica) => this.#stop(replica))]);
-  }
-
-  #start(replica: Replica): void {
+  startTypha(name: string): void {
     const { env, tls, workDir } = this.#options;
-    const { adminPort, name, syncPort } = replica;
+    const replica = this.#replicaNamed(name);
     const program = Program.start({
       name: "bulrush-typha",
       logFile: join(workDir, `${name}.log`),
@@ -131,23 +97,86 @@ export class DemoControlPlane {
         ...env,
         ...typhaTlsEnv(tls.server),
         TYPHA_REPLICANAME: name,
-        TYPHA_SERVERHOST: HOST,
-        TYPHA_SERVERPORT: String(syncPort),
-        TYPHA_ADMINPORT: String(adminPort),
-        TYPHA_PEERS: this.#replicas.map((peer) => `${HOST}:${peer.syncPort}`).join(","),
+        TYPHA_SERVERHOST: replica.syncAddress.host,
+        TYPHA_SERVERPORT: String(replica.syncAddress.port),
+        TYPHA_ADMINPORT: String(replica.adminPort),
+        TYPHA_PEERS: this.addressList,
         TYPHA_CONNECTIONREBALANCINGMODE: "peers",
-        TYPHA_K8SSERVICEPOLLINTERVALSECS: "1",
-        TYPHA_SHUTDOWNTIMEOUTSECS: "5",
+        TYPHA_K8SSERVICEPOLLINTERVALSECS: String(POLL_INTERVAL_SECONDS),
+        TYPHA_CONNECTIONDROPINTERVALSECS: String(DROP_INTERVAL_SECONDS),
       },
     });
-    const observer = new SyncObserver({ host: HOST, port: syncPort, tls: tls.client, name: `demo/${name}` });
-    replica.running = { program, observer };
+    this.#running.set(replica, program);
   }
 
-  async #stop(replica: Replica): Promise<void> {
-    const { running } = replica;
-    replica.running = undefined;
-    await running?.observer.stop();
-    await running?.program.stop();
+  /** Ends a replica with SIGKILL, so that it hands over no client. */
+  async killTypha(name: string): Promise<void> {
+    const replica = this.#replicaNamed(name);
+    const program = this.#running.get(replica);
+    this.#running.delete(replica);
+    await program?.stop("SIGKILL");
   }
+
+  /** Asks each replica for its clients and its limit. Throws if a replica has exited on its own. */
+  readLoad(): Promise<ReplicaLoad[]> {
+    return Promise.all(this.#replicas.map((replica) => this.#readLoadOf(replica)));
+  }
+
+  /** Waits until the running Typhas serve exactly `updates`, and the agents of `hosts` have applied them. */
+  async waitForSync(updates: readonly Update[], hosts: readonly string[]): Promise<void> {
+    const replicas = await Promise.all(
+      Array.from(this.#running, async ([replica, program]) => ({
+        adminPort: replica.adminPort,
+        sequence: await this.#waitForState(replica, program, updates),
+      })),
+    );
+    const assertApplied = async (): Promise<void> => {
+      const behind = new Set(hosts);
+      for (const { adminPort, sequence } of replicas) {
+        const clients = await fetchClients(adminPort);
+        for (const client of clients) if (hasApplied(client, sequence)) behind.delete(client.hostname);
+      }
+      assert.deepEqual([...behind], [], "These nodes are behind");
+    };
+    await waitFor("every agent has applied the manifests", assertApplied, { timeoutMs: TIMEOUT_MS });
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.manager.stop(), ...TYPHA_NAMES.map((name) => this.killTypha(name))]);
+  }
+
+  /** Returns the sequence number at which a replica has `updates`. The observer leaves, so that the load does not include it. */
+  async #waitForState({ name, syncAddress }: Replica, program: Program, updates: readonly Update[]): Promise<number> {
+    const observer = new SyncObserver({ ...syncAddress, tls: this.#options.tls.client, name: `demo/${name}` });
+    try {
+      const sequence = await Promise.race([observer.waitForState(updates, TIMEOUT_MS), program.exited]);
+      program.assertRunning();
+      return must(sequence, "a sequence number");
+    } finally {
+      await observer.stop();
+    }
+  }
+
+  async #readLoadOf(replica: Replica): Promise<ReplicaLoad> {
+    const { name, adminPort } = replica;
+    const program = this.#running.get(replica);
+    if (program === undefined) return { name, state: "down" };
+    program.assertRunning();
+    try {
+      const [{ ready, balance }, clients] = await Promise.all([fetchStatus(adminPort), fetchClients(adminPort)]);
+      if (ready && balance !== null) return { name, state: "ready", balance, clients };
+    } catch {
+      // The replica does not listen yet.
+    }
+    return { name, state: "starting" };
+  }
+
+  #replicaNamed(name: string): Replica {
+    const replica = this.#replicas.find((other) => other.name === name);
+    return must(replica, `the replica ${name}`);
+  }
+}
+
+function addressListOf(replicas: readonly Replica[]): string {
+  return replicas.map(({ syncAddress }) => `${syncAddress.host}:${syncAddress.port}`).join(",");
 }

@@ -1,11 +1,13 @@
+import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { must } from "@bulrush/base";
 import { formatProblem } from "@bulrush/convert";
 import { loadRepository } from "@bulrush/analysis/repository";
 import { type CliResult, runCli } from "@bulrush/ctl/testing";
 import { loadManifests } from "@bulrush/datastore/manifests";
 import type { Resource, Update } from "@bulrush/model";
-import { LabCluster, SYNC_PORT } from "../harness/lab/cluster.ts";
+import { LabCluster } from "../harness/lab/cluster.ts";
 import { allFlows } from "../harness/lab/matrix.ts";
 import { FABRIC_ADDRESS } from "../harness/lab/network.ts";
 import { type LabPlan, planLab } from "../harness/lab/plan.ts";
@@ -14,11 +16,11 @@ import { directoryStore, type LabStore, type StoreSyncResult } from "../harness/
 import { FlowEvaluator } from "../harness/lab/verdicts.ts";
 import { UPLOAD_PORT } from "../harness/manager.ts";
 import type { Env } from "../harness/program.ts";
-import { issueSyncTls } from "../harness/tls.ts";
+import { issueSyncTls, type SyncTls } from "../harness/tls.ts";
 import type { DemoDatastore } from "./arguments.ts";
 import { DemoControlPlane } from "./control-plane.ts";
 import { openStore } from "./open-store.ts";
-import { startRelay } from "./relay.ts";
+import { SimulatedAgent, simulatedNodes } from "./simulated-agent.ts";
 
 /** The nodes that run the pods that the manifests do not schedule. */
 const ASSUMED_NODES = ["node-1", "node-2"];
@@ -31,14 +33,26 @@ interface DemoClusterOptions {
   readonly managerEnv: Env;
   /** Whether to create nodes and pods and run agents, which requires the lab's namespaces. */
   readonly hasKernel: boolean;
+  /** The number of Nodes to add to the manifests, each with a simulated agent. */
+  readonly simulatedNodes: number;
+}
+
+interface LoadResult {
+  readonly plan: LabPlan;
+  /** Lines to show to the user. */
+  readonly notes: readonly string[];
+  readonly problems: readonly string[];
+  /** The time at which the manifests were written, from `performance.now()`. */
+  readonly writtenAtMs: number;
 }
 
 /**
- * The demo's processes and network. Without a kernel, only the left half exists.
+ * The demo's processes and network. Without a kernel, every node has a simulated agent, and there are no pods.
  * ```
- *   manifests ──loadRepository──> datastore ─┬─> typha-1 ─┬─> relay ─┬─> agent ──> kernel of a node ──> pods
- *                                            └─> typha-2 ─┤          └─> agent ──> kernel of a node ──> pods
- *                               console, bulrushctl <── manager <──flows──┘
+ *                                            ┌─> typha-1 ─┐   ┌─> simulated agents
+ *   manifests ──loadRepository──> datastore ─┼─> typha-2 ─┼───┼─> real agents ──> the nodes' kernels ──> pods
+ *                                            └─> typha-3 ─┘   │        └──flows──┐
+ *                                                             └─> manager <──────┘ ──> console, bulrushctl
  * ```
  */
 export class DemoCluster {
@@ -46,11 +60,21 @@ export class DemoCluster {
   readonly #options: DemoClusterOptions;
   readonly #store: LabStore;
   readonly #lab: LabCluster | undefined;
+  readonly #tls: SyncTls;
+  readonly #realNodes: string[] = [];
+  readonly #simulatedAgents = new Map<string, SimulatedAgent>();
   readonly #evaluator = new FlowEvaluator();
   #plan: LabPlan = { hosts: [], pods: [], skipped: [] };
   #updates: readonly Update[] = [];
 
-  private constructor(options: DemoClusterOptions, store: LabStore, controlPlane: DemoControlPlane, lab?: LabCluster) {
+  private constructor(
+    options: DemoClusterOptions,
+    store: LabStore,
+    tls: SyncTls,
+    controlPlane: DemoControlPlane,
+    lab?: LabCluster,
+  ) {
+    this.#tls = tls;
     this.#options = options;
     this.#store = store;
     this.controlPlane = controlPlane;
@@ -70,30 +94,54 @@ export class DemoCluster {
     // The agents look for the manager at Typha's address.
     const uploads = hasKernel && { MANAGER_SERVERHOST: FABRIC_ADDRESS, MANAGER_SERVERPORT: String(UPLOAD_PORT) };
     const managerEnv = { ...uploads, ...options.managerEnv };
-    const controlPlane = await DemoControlPlane.start({ workDir, tls, env: store.typhaEnv, managerEnv });
-    if (hasKernel) await startRelay({ host: FABRIC_ADDRESS, port: SYNC_PORT }, () => controlPlane.nextSyncAddress());
-    return new DemoCluster(options, store, controlPlane, lab);
+    const host = hasKernel ? FABRIC_ADDRESS : "127.0.0.1";
+    const controlPlane = await DemoControlPlane.start({ workDir, host, tls, env: store.typhaEnv, managerEnv });
+    return new DemoCluster(options, store, tls, controlPlane, lab);
   }
 
-  /** Writes the manifests to the datastore and creates their nodes and pods. Returns lines to show to the user. */
-  async load(): Promise<{ plan: LabPlan; notes: readonly string[]; problems: readonly string[] }> {
+  /**
+   * Writes the manifests to the datastore, creates their nodes and pods, and starts the agents of new nodes.
+   *
+   * @param omittedName Leaves out the resources with this name.
+   */
+  async load(omittedName?: string): Promise<LoadResult> {
     const { path, workDir } = this.#options;
     const repository = await loadRepository([path], { nodes: ASSUMED_NODES });
-    const resources = repository.resources.map(({ resource }) => resource);
+    const manifests = repository.resources
+      .map(({ resource }) => resource)
+      .filter(({ metadata }) => metadata.name !== omittedName);
+    const addedNodes = simulatedNodes(this.#options.simulatedNodes);
+    const resources = [...manifests, ...addedNodes];
     const draft = join(workDir, "draft.yaml");
     writeFileSync(draft, resources.map((resource) => `---\n${JSON.stringify(resource)}\n`).join(""));
     const stored = join(workDir, "manifests");
+    const writtenAtMs = performance.now();
     renameSync(draft, join(stored, "resources.yaml"));
     // The manifests also replace what "bulrushctl apply" has written.
     for (const name of readdirSync(stored))
       if (name !== "resources.yaml") rmSync(join(stored, name), { recursive: true });
     const { problems, updates } = await this.#sync(resources);
-    this.#plan = this.#lab?.reconcile(resources, updates) ?? planLab(resources, updates);
-    // An agent that starts before the Typhas listen would wait for its reconnect delay.
-    await this.controlPlane.waitForSync(updates, []);
-    for (const { name } of this.#plan.hosts) if (this.#lab?.hasAgent(name) === false) this.#lab.startAgent(name);
+    this.#plan = this.#lab?.reconcile(manifests, updates) ?? planLab(manifests, updates);
+    const nodes = [...this.#plan.hosts.map(({ name }) => name), ...addedNodes.map(({ metadata }) => metadata.name)];
+    await this.#startAgents(nodes);
     const messages = [...repository.problems.map((problem) => formatProblem(problem)), ...problems];
-    return { plan: this.#plan, notes: repository.notes, problems: messages };
+    return { plan: this.#plan, notes: repository.notes, problems: messages, writtenAtMs };
+  }
+
+  async #startAgents(nodes: readonly string[]): Promise<void> {
+    const newNodes = nodes.filter((node) => !this.#realNodes.includes(node) && !this.#simulatedAgents.has(node));
+    if (newNodes.length === 0) return;
+    const { controlPlane } = this;
+    // An agent that starts before the Typhas listen would wait for its reconnect delay.
+    await controlPlane.waitForSync(this.#updates, []);
+    for (const node of newNodes) {
+      if (this.#lab?.network.host(node) === undefined) {
+        this.#simulatedAgents.set(node, new SimulatedAgent(node, controlPlane.syncAddresses, this.#tls.client));
+      } else {
+        this.#lab.startAgent(node, { FELIX_TYPHAADDR: controlPlane.addressList });
+        this.#realNodes.push(node);
+      }
+    }
   }
 
   /** Makes the contents of the file datastore the expected state, after `bulrushctl` has changed them. */
@@ -113,6 +161,28 @@ export class DemoCluster {
     return this.#options.hasKernel;
   }
 
+  /** The nodes that run a real agent. */
+  get realNodes(): readonly string[] {
+    return this.#realNodes;
+  }
+
+  /** The nodes that have a real or a simulated agent. */
+  get nodes(): string[] {
+    return [...this.#realNodes, ...this.#simulatedAgents.keys()];
+  }
+
+  /** Asks every agent whether it has the named policy. Returns the nodes of those that do. */
+  async nodesWithPolicy(policy: string): Promise<string[]> {
+    const found = [...this.#simulatedAgents].flatMap(([node, agent]) => (agent.hasPolicy(policy) ? node : []));
+    for (const node of this.#realNodes) {
+      const socket = must(this.#lab, "the lab").agentSocket(node);
+      const { code, out, err } = await this.bulrushctl(["debug", "endpoints", "--socket", socket]);
+      assert.equal(code, 0, err);
+      if (out.includes(policy)) found.push(node);
+    }
+    return found;
+  }
+
   /** Runs `bulrushctl` with the cluster's datastore. */
   bulrushctl(args: readonly string[]): Promise<CliResult> {
     return runCli(args, "", this.#store.typhaEnv);
@@ -123,10 +193,9 @@ export class DemoCluster {
     return ["--admin", this.controlPlane.manager.url];
   }
 
-  /** Waits until every agent has applied the loaded manifests. Returns the nodes that each running Typha serves. */
-  waitForSync(): Promise<Map<string, string[]>> {
-    const hosts = this.#lab === undefined ? [] : this.#plan.hosts.map(({ name }) => name);
-    return this.controlPlane.waitForSync(this.#updates, hosts).catch((error: Error) => {
+  /** Waits until every agent has applied the loaded manifests. */
+  waitForSync(): Promise<void> {
+    return this.controlPlane.waitForSync(this.#updates, this.nodes).catch((error: Error) => {
       throw new Error(`${error.message}\n${this.#lab?.logs() ?? ""}`);
     });
   }
@@ -145,6 +214,7 @@ export class DemoCluster {
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.#lab?.stop(), this.controlPlane.stop()]);
+    const agents = Array.from(this.#simulatedAgents.values(), (agent) => agent.stop());
+    await Promise.all([...agents, this.#lab?.stop(), this.controlPlane.stop()]);
   }
 }

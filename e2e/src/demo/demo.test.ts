@@ -6,9 +6,10 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import type { FleetView } from "@bulrush/proto/admin";
 import { skipWithoutNamespaces, tempDirectory, waitFor } from "@bulrush/testkit";
+import { execa } from "execa";
 import { skipWithoutKube } from "../harness/kube/binaries.ts";
 import { parseDemoArguments } from "./arguments.ts";
-import { checkSample, runDemo, runDemoWithEnv, lastFlows, MAIN } from "./testing.ts";
+import { checkFanOut, checkSample, runDemo, runDemoWithEnv, lastFlows, MAIN, DEMO_TIMEOUT_MS } from "./testing.ts";
 import { REPOSITORY } from "../harness/paths.ts";
 import { expectOutput, readStep } from "../harness/shell-blocks.ts";
 
@@ -100,23 +101,24 @@ test("demo probes Deployments, and fails if the manifests have nothing to test",
   assert.deepEqual(names.sort(), ["shop/db shop/web allow", "shop/web shop/db deny"]);
 });
 
-test("demo without namespaces runs the Typhas and says that the verdicts are computed", () => {
+test("demo without namespaces shows the fan-out and says that the verdicts are computed", () => {
   // The limit applies only to the new user namespace, in which the kernel then refuses to create another.
   const script = 'ip link set lo up && echo 0 > /proc/sys/user/max_user_namespaces && exec "$@"';
   const demo = [process.execPath, "--conditions=bulrush-source", MAIN, "--once", "-o", "json"];
   const args = ["--user", "--map-root-user", "--net", "sh", "-c", script, "sh", ...demo];
-  const { status, stdout, stderr } = spawnSync("unshare", args, { encoding: "utf8", timeout: 120_000 });
+  const { status, stdout, stderr } = spawnSync("unshare", args, { encoding: "utf8", timeout: DEMO_TIMEOUT_MS });
   assert.equal(status, 0, stderr);
   assert.match(
     stderr,
-    /Namespaces are not available[\s\S]*typha-2 serves no agent[\s\S]*40 flows computed, not probed/,
+    /Namespaces are not available[\s\S]*All agents are simulated[\s\S]*40 flows computed, not probed/,
   );
+  checkFanOut(stderr);
   assert.match(stderr, /saved record[\s\S]*breaks 0 of 6 recorded connections[\s\S]*shop\/db confirmed/);
   assert.partialDeepStrictEqual(JSON.parse(stdout), { probed: false });
   checkSample(lastFlows(stdout));
 });
 
-test("the tutorial's command prints the documented steps, follows an edit of the draft, and ends on Ctrl-C", {
+test("the tutorial's command prints the documented steps, serves bulrushctl, follows an edit of the draft, and ends on Ctrl-C", {
   skip: skipWithoutNamespaces(),
 }, async () => {
   const [block = assert.fail()] = readStep("demo");
@@ -125,8 +127,17 @@ test("the tutorial's command prints the documented steps, follows an edit of the
   let output = "";
   shell.stdout.on("data", (chunk) => (output += String(chunk)));
   try {
-    await waitFor(() => output.includes("Ctrl-C exits") || shell.exitCode !== null, { diagnostics: () => output });
+    const hasPrompted = (): boolean => output.includes("Ctrl-C exits") || shell.exitCode !== null;
+    await waitFor(hasPrompted, { diagnostics: () => output, timeoutMs: DEMO_TIMEOUT_MS });
     expectOutput(block, output);
+    // Another test's demo may have the default ports.
+    const exportPorts = /export MANAGER_ADMINPORT=.*/.exec(output)?.[0] ?? "";
+    const env = { PATH: process.env["PATH"], HOME: tempDirectory() };
+    for (const command of readStep("demo-commands")) {
+      const script = `${exportPorts}\n${command.script}`;
+      const { stdout } = await execa("bash", ["--norc", "-ec", script], { cwd: REPOSITORY, env, extendEnv: false });
+      expectOutput(command, stdout);
+    }
     const draft = join(/Edit (\S+) and save/.exec(output)?.[1] ?? "", "30-shop-policy.yaml");
     writeFileSync(draft, readFileSync(draft, "utf8").replace(/.*# From shop\/web\n.*\n/, ""));
     await waitFor(() => /shop\/web -> shop\/api .* no longer connects/.test(output), { diagnostics: () => output });
@@ -136,7 +147,7 @@ test("the tutorial's command prints the documented steps, follows an edit of the
   }
 });
 
-test("demo moves the agents when a Typha stops, reports the effect of an edit, and exits with 0 on SIGTERM", async () => {
+test("demo moves the agents when a Typha is killed, reports the effect of an edit, and exits with 0 on SIGTERM", async () => {
   const directory = tempDirectory();
   cpSync(SAMPLE, directory, { recursive: true });
   const child = spawn(process.execPath, ["--conditions=bulrush-source", MAIN, "-o", "json", "-f", directory]);
@@ -161,21 +172,21 @@ test("demo moves the agents when a Typha stops, reports the effect of an edit, a
     child.kill("SIGKILL");
   });
   await waitForOutput(/Ctrl-C exits/, 0);
-  const url = /Console: (\S+)/.exec(stderr)?.[1] ?? "";
+  const url = /Console: (\S+?)#/.exec(stderr)?.[1] ?? "";
   assert.match(await (await fetch(url)).text(), /<script type="module" src="console\.js">/);
   const fleet = async (): Promise<FleetView> => (await (await fetch(`${url}api/v1/fleet`)).json()) as FleetView;
-  await waitFor("both Typhas report a healthy fleet", async () => {
+  await waitFor("all Typhas report a healthy fleet", async () => {
     assert.partialDeepStrictEqual(await fleet(), { healthy: true, problems: [], agents: { connected: 2 } });
-    assert.deepEqual((await fleet()).typhas.map(({ name }) => name).sort(), ["typha-1", "typha-2"]);
-    // Two agents and the demo's two observers: 1 + floor(1.2 * 4 / (2 - 1)).
+    assert.deepEqual((await fleet()).typhas.map(({ name }) => name).sort(), ["typha-1", "typha-2", "typha-3"]);
+    // 1 + floor(1.2 * 2 nodes / (3 replicas - 1))
     for (const { report } of (await fleet()).typhas)
-      assert.partialDeepStrictEqual(report, { limit: 5, status: { balance: { typhas: 2 } } });
+      assert.partialDeepStrictEqual(report, { limit: 2, status: { balance: { typhas: 3 } } });
   });
   for (const [line, expected] of [
-    ["1", /typha-1 is stopped; typha-2 serves elm, oak/],
-    ["2", /typha-2 is the last running Typha/],
-    ["1", /typha-1 serves no agent; typha-2 serves elm, oak/],
-    ["2", /typha-1 serves elm, oak; typha-2 is stopped/],
+    ["1", /typha-1 {2}down[\s\S]*of the kill/],
+    ["2", /typha-3 .* 2 of 10000 connections, including elm and oak[\s\S]*of the kill/],
+    ["3", /typha-3 is the last running Typha/],
+    ["1", /typha-1 .* 1 of 3 connections[\s\S]*1 client moved\. The load was even/],
   ] as const) {
     const offset = stderr.length;
     child.stdin.write(`${line}\n`);

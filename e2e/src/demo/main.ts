@@ -6,69 +6,56 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "@bulrush/base";
 import { buildConsole } from "@bulrush/console";
-import { formatAddress } from "@bulrush/ip";
 import { isInsideLab, labProblem, labSignal, prepareLab, runInsideLab } from "../harness/lab/enter.ts";
 import { describeFlow } from "../harness/lab/matrix.ts";
 import type { ProbedFlow } from "../harness/lab/session.ts";
 import { DEMO_HELP, type DemoArguments, parseDemoArguments } from "./arguments.ts";
-import { consoleUrl, startDemoRelay, startHostRelay } from "./console-forward.ts";
 import { TYPHA_NAMES } from "./control-plane.ts";
 import { DemoCluster } from "./demo-cluster.ts";
+import { ADDED_POLICY, killReplica, showFanOut, SIMULATED_NODES, startReplica, watchLoad } from "./fan-out.ts";
 import { ManifestWatcher } from "./manifest-watcher.ts";
 import { checkDatastoreBinaries } from "./open-store.ts";
+import { exportPortsCommand, type Forwards, listenInDemo, listenOnHost, readForwards } from "./port-forward.ts";
+import { print } from "./print.ts";
 import { copySample, SAMPLE_TRAFFIC, tellStory } from "./story.ts";
 import { flowsAsJson, renderTable } from "./table.ts";
 
 /**
  * Runs the demo cluster for `npm start`.
  * ```
- *  start -> observe, suggest, check, apply -> probe and explain flows -> confirm ── --once ──> exit
- *                                                                          v
- *                 a manifest changed: load, wait for acks, probe again <─ wait ─> stop or start a Typha
+ *  start -> fan-out -> observe, suggest, check, apply -> probe and explain flows -> confirm ── --once ──> exit
+ *                                                                                     v
+ *                            a manifest changed: load, wait for acks, probe again <─ wait ─> kill or start a Typha
  * ```
  */
 const HAS_KERNEL = isInsideLab();
 const TRAFFIC_INTERVAL_MS = 3000;
 
-function progress(text: string): void {
-  process.stderr.write(`${text}\n`);
-}
-
-async function load(cluster: DemoCluster): Promise<void> {
-  const { notes, plan, problems } = await cluster.load();
-  for (const note of notes) progress(`  ${note}`);
-  for (const problem of problems) progress(`  ! ${problem}`);
-  for (const { pod, reason } of plan.skipped) progress(`  Skipping ${pod}: ${reason}`);
-  const hosts = plan.hosts.map((host) => `${host.name} (${host.addresses.map(formatAddress).join(", ")})`);
-  if (plan.pods.length > 0) progress(`${plan.pods.length} pods on ${hosts.join(" and ")}`);
-}
-
-function printAgents(served: ReadonlyMap<string, readonly string[]>): void {
-  const describe = (name: string): string => {
-    const hosts = served.get(name);
-    return hosts === undefined ? `${name} is stopped` : `${name} serves ${hosts.join(", ") || "no agent"}`;
-  };
-  progress(TYPHA_NAMES.map(describe).join("; "));
+async function load(cluster: DemoCluster, omittedName?: string): Promise<void> {
+  const { notes, plan, problems } = await cluster.load(omittedName);
+  for (const note of notes) print(`  ${note}`);
+  for (const problem of problems) print(`  ! ${problem}`);
+  for (const { pod, reason } of plan.skipped) print(`  Skipping ${pod}: ${reason}`);
 }
 
 /** Prints the connectivity table and a summary. Returns true if there are flows and all of them match `explain`. */
 function printResults(flows: readonly ProbedFlow[], options: DemoArguments): boolean {
   if (options.json) process.stdout.write(`${flowsAsJson(flows, HAS_KERNEL)}\n`);
   if (flows.length === 0) {
-    progress("Nothing to test: the manifests need two pods or workloads, and a containerPort on one of them");
+    print("Nothing to test: the manifests need two pods or workloads, and a containerPort on one of them");
     return false;
   }
   if (!options.json) process.stdout.write(`\n${renderTable(flows, { color: process.stdout.isTTY })}\n\n`);
   const mismatches = flows.filter((flow) => flow.connects !== flow.explained);
   const allowed = flows.filter((flow) => flow.connects).length;
   const counts = `${allowed} allowed, ${flows.length - allowed} denied`;
-  progress(
+  print(
     HAS_KERNEL
       ? `${flows.length} flows tested: ${counts}; ${flows.length - mismatches.length} match explain`
       : `${flows.length} flows computed, not probed: ${counts}`,
   );
   for (const flow of mismatches)
-    progress(
+    print(
       `  ! ${describeFlow(flow)} ${flow.connects ? "connects" : "does not connect"}, but explain reports: ${flow.reason}`,
     );
   return mismatches.length === 0;
@@ -79,18 +66,41 @@ function printChanges(before: readonly ProbedFlow[], after: readonly ProbedFlow[
   for (const flow of after) {
     const name = describeFlow(flow);
     if (old.get(name) !== undefined && old.get(name) !== flow.connects)
-      progress(`  ${name} ${flow.connects ? "now connects" : "no longer connects"}: ${flow.reason}`);
+      print(`  ${name} ${flow.connects ? "now connects" : "no longer connects"}: ${flow.reason}`);
   }
 }
 
-/** Stops or starts the Typha whose number the user typed, and reports where the agents went. */
+/** Kills or starts the Typha whose number the user typed, and shows where the clients went. */
 async function toggleTypha(cluster: DemoCluster, line: string): Promise<void> {
   const name = TYPHA_NAMES[Number(line) - 1];
   if (name === undefined) return;
-  const result = await cluster.controlPlane.toggle(name);
-  if (result === "last") return progress(`${name} is the last running Typha. Start the other one first.`);
-  progress(`${result === "started" ? "Started" : "Stopped"} ${name}`);
-  printAgents(await cluster.waitForSync());
+  const running = cluster.controlPlane.runningNames;
+  if (!running.includes(name)) {
+    print(`Starting ${name}`, "bold");
+    await startReplica(cluster, name);
+  } else if (running.length > 1) {
+    print(`Killing ${name}`, "bold");
+    await killReplica(cluster, name);
+  } else {
+    print(`${name} is the last running Typha. Start another one first.`);
+  }
+}
+
+/** Returns a function that waits for the user's next line. After the input has ended, it waits forever. */
+function readLines(): () => Promise<string> {
+  const lines = createInterface({ input: process.stdin, terminal: false })[Symbol.asyncIterator]();
+  return async () => {
+    const { done, value } = await lines.next();
+    return done ? new Promise<never>(() => {}) : value;
+  };
+}
+
+function printOtherViews(forwards: Forwards): void {
+  const url = `http://localhost:${forwards.manager.hostPort}/`;
+  print(`\nConsole: ${url}#/fleet shows the replicas, and ${url}#/map${HAS_KERNEL ? "" : "?unused=1"} the traffic.`);
+  print("In a second terminal, run node_modules/.bin/bulrushctl status. Also try limits and flows -A.");
+  const command = exportPortsCommand(forwards);
+  if (command !== undefined) print(`Another program has one of the default ports, so first run: ${command}`);
 }
 
 /** Keeps the sample's pods talking, so that the console shows live traffic. */
@@ -104,20 +114,17 @@ async function interact(
   cluster: DemoCluster,
   watcher: ManifestWatcher,
   first: readonly ProbedFlow[],
+  nextLine: () => Promise<string>,
   options: DemoArguments,
   signal: AbortSignal,
 ): Promise<never> {
-  const lines = createInterface({ input: process.stdin, terminal: false })[Symbol.asyncIterator]();
-  // Without a terminal, the input ends at once and only edits remain.
-  const nextLine = (): Promise<string> =>
-    lines.next().then(({ done, value }) => (done ? new Promise<never>(() => {}) : value));
   let line = nextLine();
   let change = watcher.nextChange(signal);
   let flows = first;
   for (;;) {
-    progress(`Edit ${options.path} and save, or type 1 or 2 and Enter to stop or start that Typha. Ctrl-C exits.`);
+    print(`\nEdit ${options.path} and save, or type 1, 2 or 3 and Enter to kill or start that Typha. Ctrl-C exits.`);
     const next = Promise.race([line, change]);
-    if (options.hasStory && HAS_KERNEL) await sendTrafficUntil(next, cluster);
+    if (options.hasStory) await sendTrafficUntil(next, cluster);
     const event = await next;
     if (typeof event === "string") {
       await toggleTypha(cluster, event);
@@ -127,7 +134,7 @@ async function interact(
     await load(cluster);
     await cluster.waitForSync();
     const elapsedMs = Math.max(0, Math.round(Date.now() - event));
-    progress(`Applied the change on ${HAS_KERNEL ? "all nodes" : "the Typhas"} in ${elapsedMs} ms`);
+    print(`Applied the change on all nodes in ${elapsedMs} ms`);
     const probed = await cluster.flows();
     printResults(probed, options);
     printChanges(flows, probed);
@@ -137,33 +144,49 @@ async function interact(
 }
 
 async function runDemo(options: DemoArguments, workDir: string, signal: AbortSignal): Promise<number> {
-  const { datastore, path } = options;
+  const { datastore, hasStory, path } = options;
   let watcher = new ManifestWatcher(path);
-  const startedMs = performance.now();
-  progress(`Reading ${path}${options.hasStory ? ", a copy of e2e/demo without the shop's policies" : ""}`);
-  const url = consoleUrl();
+  const source = hasStory ? "a copy of e2e/demo" : path;
+  print(`Starting three Typhas, the manager and the agents, with ${source} in the ${datastore} datastore...`);
+  const forwards = readForwards();
   const consoleDir = join(workDir, "console");
-  if (url !== undefined) await buildConsole(consoleDir);
-  const managerEnv = url === undefined ? {} : { MANAGER_CONSOLEDIR: consoleDir };
-  const cluster = await DemoCluster.start({ path, workDir, datastore, managerEnv, hasKernel: HAS_KERNEL });
+  if (forwards !== undefined) await buildConsole(consoleDir);
+  const cluster = await DemoCluster.start({
+    path,
+    workDir,
+    datastore,
+    managerEnv: forwards === undefined ? {} : { MANAGER_CONSOLEDIR: consoleDir },
+    hasKernel: HAS_KERNEL,
+    simulatedNodes: hasStory ? SIMULATED_NODES : 0,
+  });
   const run = async (): Promise<number> => {
-    const { manager } = cluster.controlPlane;
-    await startDemoRelay({ host: "127.0.0.1", port: manager.ports.admin });
-    if (datastore !== "file") progress(`Started the ${datastore} datastore; loading the manifests`);
-    await load(cluster);
-    printAgents(await cluster.waitForSync());
-    if (HAS_KERNEL) progress(`Programmed all nodes in ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
-    await manager.waitUntilReady();
-    const test = async () => {
+    const { controlPlane } = cluster;
+    if (forwards !== undefined) {
+      await listenInDemo(forwards.manager, () => ({ host: "127.0.0.1", port: controlPlane.manager.ports.admin }));
+      await listenInDemo(forwards.typha, () => controlPlane.adminAddress());
+    }
+    await load(cluster, hasStory ? ADDED_POLICY : undefined);
+    await cluster.waitForSync();
+    await controlPlane.manager.waitUntilReady();
+    if (hasStory) await showFanOut(cluster);
+    else await watchLoad(cluster, "settled");
+
+    const nextLine = options.once ? undefined : readLines();
+    if (hasStory && nextLine !== undefined && process.stdin.isTTY) {
+      // The second part would scroll the first off the screen.
+      print("\nPress Enter to draft and enforce policies from observed traffic. Ctrl-C exits.");
+      await sendTrafficUntil(nextLine(), cluster);
+    }
+    const test = async (): Promise<{ flows: ProbedFlow[]; isPassed: boolean }> => {
       // Edits count from here on. The draft has already been applied.
-      if (options.hasStory) watcher = new ManifestWatcher(path);
+      if (hasStory) watcher = new ManifestWatcher(path);
       const flows = await cluster.flows();
       return { flows, isPassed: printResults(flows, options) };
     };
-    const { flows, isPassed } = await (options.hasStory ? tellStory(cluster, path, test) : test());
-    if (options.once) return isPassed ? 0 : 1;
-    if (url !== undefined) progress(`Console: ${url}\n  the traffic map: ${url}#/map${HAS_KERNEL ? "" : "?unused=1"}`);
-    return interact(cluster, watcher, flows, options, signal);
+    const { flows, isPassed } = await (hasStory ? tellStory(cluster, path, test) : test());
+    if (nextLine === undefined) return isPassed ? 0 : 1;
+    if (forwards !== undefined) printOtherViews(forwards);
+    return interact(cluster, watcher, flows, nextLine, options, signal);
   };
   try {
     return await Promise.race([run(), once(signal, "abort").then(() => (options.once ? 1 : 0))]);
@@ -191,7 +214,7 @@ async function runHere(options: DemoArguments): Promise<number> {
       HAS_KERNEL ? labSignal() : controller.signal,
     );
   } catch (error) {
-    progress(`The demo failed: ${messageOf(error)}`);
+    print(`The demo failed: ${messageOf(error)}`);
     return 1;
   } finally {
     for (const directory of [workDir, copy]) if (directory) rmSync(directory, { recursive: true, force: true });
@@ -205,7 +228,7 @@ async function main(args: readonly string[]): Promise<number> {
     return 0;
   }
   if ("error" in options) {
-    progress(`${options.error}\n\n${DEMO_HELP}`);
+    print(`${options.error}\n\n${DEMO_HELP}`);
     return 2;
   }
   if (HAS_KERNEL) return runHere(options);
@@ -215,16 +238,14 @@ async function main(args: readonly string[]): Promise<number> {
       ? `--datastore ${options.datastore} requires namespaces, which are not available (${namespaceProblem})`
       : checkDatastoreBinaries(options.datastore);
   if (usageProblem !== undefined) {
-    progress(usageProblem);
+    print(usageProblem);
     return 2;
   }
-  const stopRelay = options.once ? () => {} : await startHostRelay();
+  const stopRelay = options.once ? () => {} : await listenOnHost();
   try {
     if (namespaceProblem === undefined) return await runInsideLab();
-    progress(`Namespaces are not available (${namespaceProblem}).`);
-    progress(
-      "Only the Typhas and the manager will run. Without agents and pods, the verdicts are computed, not probed.",
-    );
+    print(`Namespaces are not available (${namespaceProblem}).`);
+    print("The Typhas and the manager will run, but no real agent or pod. The verdicts are computed, not probed.");
     return await runHere(options);
   } finally {
     stopRelay();

@@ -1,11 +1,13 @@
-/** Takes the sample's shop from no policy to enforced policies, with the commands of docs/how-to/adopt-policy.md. */
+/** The demo's second part. It takes the sample's shop from no policy to enforced policies, with the commands of docs/how-to/adopt-policy.md. */
 import assert from "node:assert/strict";
 import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { styleText } from "node:util";
+import { must } from "@bulrush/base";
+import type { CliResult } from "@bulrush/ctl/testing";
 import type { FlowRecord } from "@bulrush/proto/flows";
 import { waitFor } from "@bulrush/testkit";
 import type { DemoCluster } from "./demo-cluster.ts";
+import { print } from "./print.ts";
 
 /** The sample's hand-written policies for the shop. The demo starts without them, and saves its draft under this name. */
 const SHOP_POLICY = "30-shop-policy.yaml";
@@ -25,10 +27,6 @@ export const SAMPLE_TRAFFIC: readonly string[] = [
 /** Copies the sample without the shop's policies. */
 export function copySample(sample: string, directory: string): void {
   cpSync(sample, directory, { recursive: true, filter: (path) => !path.endsWith(SHOP_POLICY) });
-}
-
-function print(text: string, style?: "bold" | "cyan"): void {
-  process.stderr.write(`${style ? styleText(style, text, { stream: process.stderr }) : text}\n`);
 }
 
 async function recordTraffic(cluster: DemoCluster): Promise<void> {
@@ -57,25 +55,33 @@ async function recordTraffic(cluster: DemoCluster): Promise<void> {
 export async function tellStory<T>(cluster: DemoCluster, directory: string, test: () => Promise<T>): Promise<T> {
   const draft = join(directory, SHOP_POLICY);
   const record = cluster.hasKernel ? cluster.adminOption() : ["--flows", SAVED_RECORD];
-  const run = async (command: string, source: readonly string[] = []): Promise<string> => {
+  /** Prints a command and runs it. Returns its result, and throws if it fails. */
+  const execute = async (command: string, source: readonly string[]): Promise<CliResult> => {
     print(`$ bulrushctl ${command}`, "cyan");
-    const args = command
-      .replace(/ \|.*/, "")
-      .split(" ")
-      .map((word) => (word === SHOP_POLICY ? draft : word));
-    const { code, out, err } = await cluster.bulrushctl([...args, ...source]);
+    const words = command.replace(/ >.*/, "").split(" ");
+    const args = words.map((word) => (word === SHOP_POLICY ? draft : word));
+    const result = await cluster.bulrushctl([...args, ...source]);
+    assert.equal(result.code, 0, `bulrushctl ${args[0]} exited with ${result.code}:\n${result.out}${result.err}`);
+    return result;
+  };
+  const run = async (command: string, source: readonly string[] = []): Promise<void> => {
+    const { out, err } = await execute(command, source);
     print(`${out}${err}`.trimEnd());
-    assert.equal(code, 0, `bulrushctl ${args[0]} exited with ${code}`);
-    return out;
   };
 
-  print("\n1. Observe. The shop has no policies of its own yet, and every node reports its pods' connections.", "bold");
+  print("\nADOPTION. Five steps take the namespace shop from no policy to enforced policies.", "bold");
+  print("\n1. Observe. The nodes report their pods' connections.", "bold");
   if (cluster.hasKernel) await recordTraffic(cluster);
   else print("No pods run here, so the commands read a saved record of this demo with --flows.");
   await run("flows -n shop", record);
 
   print("\n2. Suggest. Draft a policy for each workload from the record.", "bold");
-  writeFileSync(draft, await run(`suggest -n shop | tee ${SHOP_POLICY}`, record));
+  const { out: yaml } = await execute(`suggest -n shop > ${SHOP_POLICY}`, record);
+  writeFileSync(draft, yaml);
+  const policies = yaml.split("---\n");
+  const example = policies.find((policy) => policy.startsWith("# Workload db\n"));
+  print(`The draft has ${policies.length} policies. This is the one for the database:`);
+  print(must(example, "the database's policy").trimEnd());
 
   print("\n3. Check. Replay the record against the draft.", "bold");
   await run(`diff --live -f ${SHOP_POLICY} --recorded-only`, record);
@@ -89,6 +95,5 @@ export async function tellStory<T>(cluster: DemoCluster, directory: string, test
   print("\n5. Confirm. Otherwise, every node would revert the change at the deadline.", "bold");
   await run("confirm");
   await cluster.readDatastore();
-  print("");
   return result;
 }

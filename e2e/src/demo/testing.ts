@@ -50,3 +50,25 @@ export function checkSample(flows: readonly DemoFlow[]): void {
   assert.equal(verdictOf("lab/intern", "shop/web", 8080), "allow");
   assert.equal(verdictOf("lab/intern", "infra/prometheus", 9090), "deny");
 }
+
+/** Asserts that the first part shows Calico's limit for 60 nodes, a failover and an even load, and that all output fits a terminal. */
+export function checkFanOut(output: string): void {
+  const bars = output.matchAll(/typha-\d +[#.]+ +(?<count>\d+) of (?<limit>\d+) connections/g);
+  const replicas = Array.from(bars, ({ groups }) => ({
+    count: Number(groups?.["count"]),
+    limit: Number(groups?.["limit"]),
+  }));
+  const limits = replicas.map(({ limit }) => limit);
+  assert.deepEqual(limits, [37, 37, 37, 73, 73, 37, 37, 37], output);
+  const counts = replicas.map(({ count }) => count);
+  const [atStart, afterKill, afterReturn] = [counts.slice(0, 3), counts.slice(3, 5), counts.slice(5)];
+  for (const picture of [atStart, afterKill, afterReturn]) {
+    const total = picture.reduce((sum, count) => sum + count);
+    assert.equal(total, 60, output);
+  }
+  for (const picture of [atStart, afterReturn]) assert.ok(Math.max(...picture) - Math.min(...picture) <= 2, output);
+  assert.match(output, /1 of 60 nodes received it \(oak\)/);
+  assert.match(output, /allowed before, denied after/);
+  const wideLines = output.split("\n").filter((line) => line.length > 120);
+  assert.deepEqual(wideLines, []);
+}

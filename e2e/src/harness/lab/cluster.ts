@@ -89,6 +89,15 @@ export class LabCluster {
     return agent;
   }
 
+  /** Returns the path of the admin socket of the agent on `host`. */
+  agentSocket(host: string): string {
+    return join(this.#agentStateDir(host), "agent.sock");
+  }
+
+  #agentStateDir(host: string): string {
+    return join(this.#options.workDir, `state-${host}`);
+  }
+
   /** Starts Typha. `env` overrides environment variables for this process only. */
   startTypha(env: Readonly<Record<string, string>> = {}, bundle: string | undefined = this.#options.bundle): void {
     this.#typha = Program.start({
@@ -141,7 +150,7 @@ export class LabCluster {
     bundle: string | undefined = this.#options.bundle,
   ): Program {
     const { namespace } = must(this.network.host(host), host);
-    const stateDir = join(this.#options.workDir, `state-${host}`);
+    const stateDir = this.#agentStateDir(host);
     mkdirSync(stateDir, { recursive: true });
     const agent = Program.start({
       name: "bulrush-agent",
@@ -154,7 +163,7 @@ export class LabCluster {
         ...agentTlsEnv(this.tls.client),
         FELIX_HEALTHENABLED: "true",
         FELIX_STATEDIR: stateDir,
-        FELIX_ADMINSOCKETPATH: join(stateDir, "agent.sock"),
+        FELIX_ADMINSOCKETPATH: this.agentSocket(host),
         // Disable the endpoint status and MTU files, because all simulated hosts share one file system.
         FELIX_ENDPOINTSTATUSPATHPREFIX: "none",
         FELIX_MTUFILE: "none",

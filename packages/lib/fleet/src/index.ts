@@ -7,6 +7,7 @@ export {
   type ClusterFacts,
   type FleetFacts,
   type HealthScope,
+  hasApplied,
   isAgent,
   isEnforcingAgent,
   omittedProblems,
