@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import type { NetConnectOpts } from "node:net";
 import { join } from "node:path";
 import { must } from "@bulrush/base";
-import { hasApplied } from "@bulrush/fleet";
 import type { Update } from "@bulrush/model";
 import type { ServerAddress } from "@bulrush/sync-client";
 import { freePorts, waitFor } from "@bulrush/testkit";
@@ -134,7 +133,8 @@ export class DemoControlPlane {
       const behind = new Set(hosts);
       for (const { adminPort, sequence } of replicas) {
         const clients = await fetchClients(adminPort);
-        for (const client of clients) if (hasApplied(client, sequence)) behind.delete(client.hostname);
+        for (const { hostname, appliedSequence } of clients)
+          if (appliedSequence !== null && appliedSequence >= sequence) behind.delete(hostname);
       }
       assert.deepEqual([...behind], [], "These nodes are behind");
     };

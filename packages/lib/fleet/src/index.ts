@@ -7,7 +7,6 @@ export {
   type ClusterFacts,
   type FleetFacts,
   type HealthScope,
-  hasApplied,
   isAgent,
   isEnforcingAgent,
   omittedProblems,
