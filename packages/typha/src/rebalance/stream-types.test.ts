@@ -25,6 +25,11 @@ test("StreamTypes assumes every type until all replicas have responded", () => {
   assert.deepEqual(multipliers([0, ONE, undefined], [60, ONE, undefined], [61, ONE, ONE]), [4, 4, 1]);
 });
 
+test("StreamTypes uses another replica's count instead of the assumption while a third is down", () => {
+  const counted = { ...ONE, syncerTypes: 1 };
+  assert.deepEqual(multipliers([0, ONE, undefined, undefined], [1, ONE, counted, undefined]), [4, 1]);
+});
+
 test("StreamTypes falls only after ten minutes of lower counts", () => {
   assert.deepEqual(multipliers([0, TWO], [1, ONE], [9, TWO], [10, ONE], [19, ONE], [20, ONE]), [2, 2, 2, 2, 2, 1]);
 });

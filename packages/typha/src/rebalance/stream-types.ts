@@ -21,7 +21,8 @@ type Load = Pick<ServerLoad, "nodeTypes" | "syncerTypes">;
 export class StreamTypes {
   /** Undefined until the first complete count. */
   #counted: number | undefined;
-  #multiplier: number = SYNCER_TYPES.length;
+  /** Undefined until this or another replica has made a complete count. */
+  #multiplier: number | undefined;
   /** The start and the highest value of the current run of lower counts. */
   #lower: { readonly sinceMs: number; readonly highest: number } | undefined;
 
@@ -29,9 +30,9 @@ export class StreamTypes {
     return this.#counted;
   }
 
-  /** The multiplier of the connection limit. Until the first count, it assumes that nodes open every type. */
+  /** The multiplier of the connection limit. Until some replica has counted, it assumes that nodes open every type. */
   get multiplier(): number {
-    return this.#multiplier;
+    return this.#multiplier ?? SYNCER_TYPES.length;
   }
 
   /** Takes the load of every replica, or undefined for a replica that does not respond. `nowMs` is monotonic. */
@@ -49,8 +50,10 @@ export class StreamTypes {
       this.#lower = undefined;
       if (isComplete || counted !== undefined) this.#counted = Math.max(1, seen, counted ?? 0);
     }
-    const highest = Math.max(seen, this.#counted ?? 0, maxOf(loads.map((load) => load?.syncerTypes ?? 0)));
-    this.#multiplier = isComplete ? highest : Math.max(highest, this.#multiplier);
+    const highestCounted = Math.max(this.#counted ?? 0, maxOf(loads.map((load) => load?.syncerTypes ?? 0)));
+    if (highestCounted === 0) return;
+    const highest = Math.max(seen, highestCounted);
+    this.#multiplier = isComplete ? highest : Math.max(highest, this.#multiplier ?? 0);
   }
 }
 
