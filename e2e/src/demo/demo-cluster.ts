@@ -128,6 +128,13 @@ export class DemoCluster {
     return { plan: this.#plan, notes: repository.notes, problems: messages, writtenAtMs };
   }
 
+  /** Returns the errors of the manifests that cannot be parsed. */
+  async findSyntaxErrors(): Promise<string[]> {
+    const { problems } = await loadRepository([this.#options.path], { nodes: ASSUMED_NODES });
+    const unparsed = problems.filter(({ severity, kind }) => severity === "error" && kind === undefined);
+    return unparsed.map((problem) => formatProblem(problem));
+  }
+
   async #startAgents(nodes: readonly string[]): Promise<void> {
     const newNodes = nodes.filter((node) => !this.#realNodes.includes(node) && !this.#simulatedAgents.has(node));
     if (newNodes.length === 0) return;

@@ -193,9 +193,12 @@ test("demo moves the agents when a Typha is killed, reports the effect of an edi
     await waitForOutput(expected, offset);
     await waitFor("the console shows both agents", async () => (await fleet()).agents.connected === 2);
   }
-  const outputOffset = stderr.length;
   const file = join(directory, "30-shop-policy.yaml");
-  writeFileSync(file, readFileSync(file, "utf8").replace("role == 'backend'", "role == 'nobody'"));
+  const policies = readFileSync(file, "utf8");
+  writeFileSync(file, policies.replace("types: [Ingress]", "types: [Ingress"));
+  await waitForOutput(/30-shop-policy\.yaml[\s\S]*The change was not applied[\s\S]*Ctrl-C exits/, stderr.length);
+  const outputOffset = stderr.length;
+  writeFileSync(file, policies.replace("role == 'backend'", "role == 'nobody'"));
   await waitForOutput(
     /Applied the change on all nodes in \d+ ms[\s\S]*shop\/api -> shop\/db .* no longer connects[\s\S]*Ctrl-C exits/,
     outputOffset,

@@ -66,7 +66,7 @@ function printChanges(before: readonly ProbedFlow[], after: readonly ProbedFlow[
   for (const flow of after) {
     const name = describeFlow(flow);
     if (old.get(name) !== undefined && old.get(name) !== flow.connects)
-      print(`  ${name} ${flow.connects ? "now connects" : "no longer connects"}: ${flow.reason}`);
+      print(`  ${name} ${flow.connects ? "now connects" : "no longer connects"}`);
   }
 }
 
@@ -99,8 +99,6 @@ function printOtherViews(forwards: Forwards): void {
   const url = `http://localhost:${forwards.manager.hostPort}/`;
   print(`\nConsole: ${url}#/fleet shows the replicas, and ${url}#/map${HAS_KERNEL ? "" : "?unused=1"} the traffic.`);
   print("In a second terminal, run node_modules/.bin/bulrushctl status. Also try limits and flows -A.");
-  const command = exportPortsCommand(forwards);
-  if (command !== undefined) print(`Another program has one of the default ports, so first run: ${command}`);
 }
 
 /** Keeps the sample's pods talking, so that the console shows live traffic. */
@@ -129,6 +127,14 @@ async function interact(
     if (typeof event === "string") {
       await toggleTypha(cluster, event);
       line = nextLine();
+      continue;
+    }
+    const syntaxErrors = await cluster.findSyntaxErrors();
+    if (syntaxErrors.length > 0) {
+      // Loading the rest would delete the objects of the broken file.
+      for (const error of syntaxErrors) print(`  ! ${error}`);
+      print("The change was not applied.");
+      change = watcher.nextChange(signal);
       continue;
     }
     await load(cluster);
@@ -162,6 +168,8 @@ async function runDemo(options: DemoArguments, workDir: string, signal: AbortSig
   const run = async (): Promise<number> => {
     const { controlPlane } = cluster;
     if (forwards !== undefined) {
+      const command = exportPortsCommand(forwards);
+      if (command !== undefined) print(`A default port is in use. To point bulrushctl to the demo, run:\n  ${command}`);
       await listenInDemo(forwards.manager, () => ({ host: "127.0.0.1", port: controlPlane.manager.ports.admin }));
       await listenInDemo(forwards.typha, () => controlPlane.adminAddress());
     }

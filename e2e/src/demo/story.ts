@@ -76,8 +76,9 @@ export async function tellStory<T>(cluster: DemoCluster, directory: string, test
   await run("flows -n shop", record);
 
   print("\n2. Suggest. Draft a policy for each workload from the record.", "bold");
-  const { out: yaml } = await execute(`suggest -n shop > ${SHOP_POLICY}`, record);
+  const { out: yaml, err: notes } = await execute(`suggest -n shop > ${SHOP_POLICY}`, record);
   writeFileSync(draft, yaml);
+  for (const line of notes.split("\n")) if (line.startsWith("warning:")) print(line);
   const policies = yaml.split("---\n");
   const example = policies.find((policy) => policy.startsWith("# Workload db\n"));
   print(`The draft has ${policies.length} policies. This is the one for the database:`);
