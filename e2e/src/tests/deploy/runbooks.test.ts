@@ -25,9 +25,15 @@ function assertRunbooks(file: unknown, name: string, page: string): void {
   );
 }
 
-test("the troubleshooting guide has one section for each alert, and none for an alert that does not exist", () => {
-  const sections = readFileSync(join(REPOSITORY, PAGE), "utf8").matchAll(/^### (\w+)\n\nThis alert means/gm);
-  assert.deepEqual([...sections].map(([, alert = ""]) => alert).sort(), ALERTS.toSorted());
+test("the troubleshooting guide has one section for each alert, with its impact, diagnosis and remedy", () => {
+  const sections = readFileSync(join(REPOSITORY, PAGE), "utf8").split(/^#+ /m);
+  // The heading of a symptom has several words, and that of an alert is its name.
+  const alertSections = sections.filter((section) => /^[A-Z]\w*[A-Z]\w*\n/.test(section));
+  assert.deepEqual(alertSections.map((section) => section.split("\n")[0] ?? "").sort(), ALERTS.toSorted());
+  for (const section of alertSections) {
+    const parts = section.match(/(?<=^- \*\*)\w+(?=:\*\*(?: |\n {2}- )\S)/gm);
+    assert.deepEqual(parts, ["Impact", "Diagnosis", "Remedy"], section);
+  }
 });
 
 test("with monitoring.runbookUrl, each alert links to its section", async () => {
