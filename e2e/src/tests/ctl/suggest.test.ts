@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { runCli, unwrapMessages } from "@bulrush/ctl/testing";
+import { runCli } from "@bulrush/ctl/testing";
 import { testFlow, testPeer, testRecord } from "@bulrush/proto/testing";
 import { waitFor } from "@bulrush/testkit";
 import { parseAllDocuments } from "yaml";
@@ -55,8 +55,7 @@ test("suggest and rules --unused work for an administrator and for a namespace's
     await waitFor("the role binding is in effect", async () =>
       assert.match((await run("rules", "--unused")).out, /shop\/debug +egress\[0\] +allow +unused/),
     );
-    const { out, err: wrapped } = await run("suggest");
-    const err = unwrapMessages(wrapped);
+    const { out, err } = await run("suggest");
     assert.match(err, /diff --live/);
     assert.match(out, /podSelector: \{matchLabels: \{store: db\}\}/);
     assert.match(err, /CronJob backup/);

@@ -11,7 +11,7 @@ import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, before, describe, test } from "node:test";
 import { buildConsole } from "@bulrush/console";
-import { type CliResult, runCli, unwrapMessages } from "@bulrush/ctl/testing";
+import { type CliResult, runCli } from "@bulrush/ctl/testing";
 import { flow, pod } from "@bulrush/manager/testing";
 import type { FlowUpload } from "@bulrush/proto/flows";
 import type { SyncClient } from "@bulrush/sync-client";
@@ -294,8 +294,7 @@ describe("a tenant", { skip: skipWithoutKube() || skipWithoutServiceProxy() }, (
 
   test("does the five steps, and widens no rule for a peer that it may not read", async () => {
     assert.match((await tenant("flows")).out, /bank\/\* +shop\/db/);
-    const { out: draft, err: wrapped } = await tenant("suggest");
-    const err = unwrapMessages(wrapped);
+    const { out: draft, err } = await tenant("suggest");
     assert.match(err, /^warning: Whether the existing rules .* is unknown.*: bank\/\* -> shop\/db TCP 80$/m);
     assert.match(err, /In web, you may not read .* whole namespace is allowed/);
     assert.match(err, /bulrush-calico-edit/);

@@ -1,7 +1,7 @@
 export { FlowError } from "./errors.ts";
 export { decidedBy } from "./flow/decided-by.ts";
 export { inCurrentNotation, ruleLabel, ruleLabelIn } from "./flow/rule-label.ts";
-export { isKubernetesPolicy, policyName } from "./flow/kubernetes-cause.ts";
+export { isKubernetesPolicy, policyName } from "./flow/policy-name.ts";
 export { evaluateWorkload, explainFlow } from "./flow/explain-flow.ts";
 export { isDomainName, type KnownEnds, knownEnds } from "./flow/known-ends.ts";
 export { type FlowText, parseFlow } from "./flow/parse-flow.ts";

@@ -7,7 +7,7 @@ import { queryAgent, SOCKET_OPTION } from "./agent-client.ts";
 
 const TABLE: Table = {
   titles: ["FROM", "TO", "PROTOCOL", "PORT", "VIA", "DENIED AT", "BY"],
-  optional: ["BY", "DENIED AT", "VIA"],
+  optional: ["DENIED AT", "VIA"],
 };
 
 export const shadow: Command = withOutputFormat({

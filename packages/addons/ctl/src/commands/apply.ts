@@ -21,7 +21,7 @@ import {
   reportProblems,
 } from "../input/manifests.ts";
 import { withOutputFormat } from "../output/format.ts";
-import { wrapLine } from "../output/wrap.ts";
+import { writeMessage } from "../output/wrap.ts";
 import { findPoolConflicts } from "../store/conflicts.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { namedFor } from "../store/exportable.ts";
@@ -115,8 +115,9 @@ export const apply: Command = withOutputFormat({
     if (deadlineMs && !isDryRun && (unconfirmed.size > 0 || exitCode === 0)) {
       await io.out.flush();
       if (permanent.size > 0)
-        await io.err.write(
-          `${wrapLine(`These changes have no deadline, and a rollback keeps them: ${formatList([...permanent])}.`)}\n`,
+        await writeMessage(
+          io.err,
+          `These changes have no deadline, and a rollback keeps them: ${formatList([...permanent])}.`,
         );
       await io.err.write(
         unconfirmed.size === 0

@@ -20,7 +20,6 @@ import { NAMESPACE_OPTION, NO_FILE } from "../input/manifests.ts";
 import { type EvaluatedState, analysisInput } from "../input/cluster-state.ts";
 import { EXCLUDE_OPTION } from "../input/repository.ts";
 import { printValue, withOutputFormat } from "../output/format.ts";
-import { MAX_WIDTH } from "../output/wrap.ts";
 import { withWriter } from "../store/with-writer.ts";
 
 const FORMATS = ["text", "json", "yaml", "markdown"] as const;
@@ -111,7 +110,6 @@ async function runDiff(args: Arguments, io: CommandIo, format: (typeof FORMATS)[
     await reportWarnings(
       [...incomplete.map((reason) => `The comparison is incomplete: ${reason}`), ...notRendered],
       io,
-      MAX_WIDTH,
     );
     return replayExitCode(replay) || (incomplete.length > 0 ? 2 : 0);
   }

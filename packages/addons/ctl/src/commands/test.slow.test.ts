@@ -121,6 +121,10 @@ const EXPECTATION_CASES: readonly (readonly [expectation: string, passes: boolea
   // The notation of version 0.2
   ['by: "ingress rule 1 of NetworkPolicy shop/db-only-from-web"', true],
   ['by: "ingress rule 2 of NetworkPolicy shop/db-only-from-web"', false],
+  ['by: "ingress rule 1 of shop/db-only-from-web"', false],
+  ['by: "ingress rule 01 of NetworkPolicy shop/db-only-from-web"', false],
+  ['by: "egress rule 2 of GlobalNetworkPolicy/no-metadata"', false],
+  ['by: "NetworkPolicy shop/db-only-from-web, rule 0 (tier default)"', true],
   ['by: "shop/db-only-from-web, rule 0"', true],
   ['by: "shop/db-only-from-web, rule 1"', false],
   ['by: "GlobalNetworkPolicy/no-metadata, rule 1 (tier default)"', true],
@@ -141,6 +145,20 @@ for (const [expectation, passes] of EXPECTATION_CASES)
   test(`test ${passes ? "passes" : "fails"} ${expectation}`, async () => {
     assert.equal((await run(webToDb(expectation))).code, passes ? 0 : 1);
   });
+
+test('"NAME, rule N" counts converted rules, and "NAME ingress[N]" counts those of the manifest', async () => {
+  // Each of the two peers becomes a rule, so the second peer is rule 1 of ingress[0].
+  const policy = join(root, "two-peers.yaml");
+  const from = [{ ipBlock: { cidr: "192.0.2.0/24" } }, { ipBlock: { cidr: "198.51.100.0/24" } }];
+  const header = { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" };
+  const spec = { podSelector: {}, ingress: [{ from }] };
+  writeFileSync(policy, JSON.stringify({ ...header, metadata: { name: "p", namespace: "shop" }, spec }));
+  const exitCodes = { "p, rule 1": 0, "p, rule 0": 1, "p ingress[0]": 0, "p ingress[1]": 1 };
+  for (const [by, code] of Object.entries(exitCodes)) {
+    const tests = `tests: [{ from: 198.51.100.1, to: shop/db, port: 80, by: "${by}" }]`;
+    assert.equal((await run(tests, "-f", policy)).code, code, by);
+  }
+});
 
 const INVALID_TEST_FILES: readonly (readonly [title: string, tests: string, err: RegExp])[] = [
   ["an unknown field", webToDb("expct: allow"), /tests\.yaml:1: unknown field "expct"; did you mean "expect"\?/],

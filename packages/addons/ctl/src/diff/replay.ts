@@ -16,7 +16,7 @@ import {
   readRecordedFlows,
 } from "../flows/read-record.ts";
 import { analysisInput, type EvaluatedState } from "../input/cluster-state.ts";
-import { wrapLine } from "../output/wrap.ts";
+import { messageWidth, wrapLine } from "../output/wrap.ts";
 
 /** The maximum number of namespaces that a query may name. */
 const MAX_NAMESPACES = 1000;
@@ -156,5 +156,5 @@ export function replayText(replay: Replay, out: Output): string {
   // The observed period already shows that a record is young, but not that an earlier one was lost.
   const redundant = "unavailable" in replay || replay.lostFromMs !== undefined ? [] : recordWarnings(replay);
   const shownNotes = notes.filter((note) => !redundant.includes(note)).map(printable);
-  return [title, ...lines, ...shownNotes, ""].map((line) => wrapLine(line)).join("\n");
+  return [title, ...lines, ...shownNotes, ""].map((line) => wrapLine(line, messageWidth(out))).join("\n");
 }

@@ -224,7 +224,7 @@ async function printTotals(
     Certificates: first === undefined ? "none; TLS is disabled" : `earliest expiry ${expiry}`,
     ...usageTotals(usage),
   };
-  await out.write(`\n${formatSummary(totals)}`);
+  await out.write(`\n${formatSummary(totals, out)}`);
 }
 
 function usageTotals({ size, versions, features }: FleetView["usage"]): Record<string, string> {

@@ -85,8 +85,12 @@ export function verdictText(title: FlowText, verdict: SourcedVerdict, out: Outpu
     lines.push("", `with staged policies enforced: ${change} ${styleVerdict(verdict.staged, out)}`);
   }
   for (const note of verdict.notes ?? []) lines.push("", `note: ${note}`);
-  // The missing rule stays on one line, because the user pastes it into a manifest.
-  const wrapped = lines.map((line) => (line.startsWith(YAML_ITEM) ? line : wrapLine(line, messageWidth(out))));
+  return wrapExplanation(lines, out);
+}
+
+/** Joins lines, and wraps them on a terminal. A missing rule stays on one line, because users paste it into a manifest. */
+export function wrapExplanation(lines: readonly string[], out: Output): string {
+  const wrapped = lines.map((line) => (YAML_ITEM.test(line) ? line : wrapLine(line, messageWidth(out))));
   return `${wrapped.join("\n")}\n`;
 }
 
@@ -109,7 +113,8 @@ const STAGES = {
   forward: "applyOnForward",
 } as const satisfies Record<HostVerdict["stage"], string>;
 
-const YAML_ITEM = "    - ";
+/** Matches a line with a missing rule, at any indentation. */
+const YAML_ITEM = /^ *- \{/;
 
 /** Maximum number of rules whose mismatch is explained without `withSteps`. */
 const MAX_MISMATCHES = 10;
@@ -137,7 +142,7 @@ export function sideLines(
       lines.push(`  ... and ${mismatches.length - MAX_MISMATCHES} more rules, which explain --steps shows`);
   }
   if (side.missingRule !== undefined)
-    lines.push("  to allow it, add this rule to a NetworkPolicy that selects the pod:", YAML_ITEM + side.missingRule);
+    lines.push("  to allow it, add this rule to a NetworkPolicy that selects the pod:", `    - ${side.missingRule}`);
   if (side.next !== undefined && side.missingRule === undefined)
     lines.push(`  without it: ${outcomeText(side.next, direction, out)}`);
   if (side.staged !== undefined)

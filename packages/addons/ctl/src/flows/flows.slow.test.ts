@@ -57,6 +57,16 @@ test("flows explains an empty answer of a manager to which no agent has uploaded
   assert.match(err, /on 0 nodes.*\n.*the agents are not connected to the manager/);
 });
 
+test("flows says how to leave an empty namespace that the user did not choose", { timeout: 60_000 }, async (t) => {
+  const port = (await startTestManager(t).apiListening)?.port;
+  const argv = ["flows", "--admin", `http://localhost:${port}`];
+  const { err } = await runCli(argv);
+  assert.match(err, /^No flows found in namespace default\. Use -n NAMESPACE for another namespace, or -A for all\.$/m);
+  assert.doesNotMatch(err, /covers only/);
+  assert.match((await runCli([...argv, "-n", "default"])).err, /^No flows found in namespace default\.$/m);
+  assert.match((await runCli([...argv, "-A"])).err, /^No flows found\.$/m);
+});
+
 test("flows filters by time, workload, verdict, policy and node", async () => {
   const cases = {
     "-n batch": [80],

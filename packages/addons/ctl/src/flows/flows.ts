@@ -16,7 +16,7 @@ import { selectedNamespace } from "../cluster/connection.ts";
 import { usageError } from "../errors.ts";
 import { printItems, printValue, withOutputFormat } from "../output/format.ts";
 import { isTableFormat, type Layout, printTable, type TableFormat } from "../output/table.ts";
-import { MAX_WIDTH } from "../output/wrap.ts";
+import { writeMessage } from "../output/wrap.ts";
 import { FILTER_OPTIONS, flowFilter } from "./flow-filter.ts";
 import { denialNotes, flowCells, flowTable, FOLLOW_TABLE } from "./format-flow.ts";
 import { ageText, defaultPeriodWarnings, gapTexts, openRecord, RECORD_OPTIONS, reportCoverage } from "./read-record.ts";
@@ -64,9 +64,12 @@ export const flows: Command = withOutputFormat({
       return { ...answer, flows: select(answer.flows) };
     };
     const record = await read();
-    if (record.flows.length === 0) {
+    const isEmpty = record.flows.length === 0;
+    const usesDefaultNamespace = query.namespaces !== undefined && !args.has("namespace");
+    if (isEmpty) {
       const scope = query.namespaces === undefined ? "" : ` in namespace ${query.namespaces[0]}`;
-      await io.err.write(`${isFollowing ? "Waiting for flows" : "No flows found"}${scope}.\n`);
+      const advice = usesDefaultNamespace ? " Use -n NAMESPACE for another namespace, or -A for all." : "";
+      await writeMessage(io.err, `${isFollowing ? "Waiting for flows" : "No flows found"}${scope}.${advice}`);
     }
     if (query.node !== undefined)
       await reportNotes(
@@ -93,12 +96,12 @@ export const flows: Command = withOutputFormat({
       const rows = connections.map((connection) => flowCells(connection, (ms) => ageText(Date.now() - ms)));
       await printTable(io, format, flowTable(connections), rows);
       await io.out.flush();
-      if (format === "text") await reportNotes(denialNotes(connections), io, MAX_WIDTH);
+      if (format === "text") await reportNotes(denialNotes(connections), io);
     }
     await reportCoverage(record, args, io);
     // The observed period shows the record's age. That needs a warning only if the user may expect more flows.
-    if (record.flows.length === 0 || record.lostFromMs !== undefined)
-      await reportWarnings(defaultPeriodWarnings(record, args), io, MAX_WIDTH);
+    if ((isEmpty && !usesDefaultNamespace) || record.lostFromMs !== undefined)
+      await reportWarnings(defaultPeriodWarnings(record, args), io);
     return 0;
   },
 });

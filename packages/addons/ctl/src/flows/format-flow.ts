@@ -16,7 +16,7 @@ export function flowTable(connections: readonly Connection[]): Table {
   return {
     titles: [...TITLES, ...WIDE_TITLES],
     wideOnly: hasDomains ? WIDE_TITLES : ["VIA", ...WIDE_TITLES],
-    optional: hasDomains ? ["POLICY", "VIA", "COUNT"] : ["POLICY", "COUNT"],
+    optional: hasDomains ? ["VIA", "COUNT"] : ["COUNT"],
   };
 }
 

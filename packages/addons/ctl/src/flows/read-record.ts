@@ -17,7 +17,7 @@ import { withProgress } from "../cli/progress.ts";
 import { reportWarnings } from "../cli/report.ts";
 import { usageError } from "../errors.ts";
 import { ADMIN_OPTIONS } from "../fleet/admin-client.ts";
-import { MAX_WIDTH, wrapLine } from "../output/wrap.ts";
+import { writeMessage } from "../output/wrap.ts";
 import { flowReader } from "./flow-reader.ts";
 import { addressesLocalHost } from "../standalone/find-host.ts";
 import { readFlowFiles, type SavedRecord } from "./flow-file.ts";
@@ -146,7 +146,7 @@ export function ageText(ms: number): string {
 /** Returns "FROM to TO (7d) on 3 nodes, coverage 99.9%". */
 export function periodText(record: Omit<SavedRecord, "flows">): string {
   const { fromMs, toMs, nodes, namespaces, coverage, recordStartMs = 0 } = record;
-  const scope = namespaces ? printable(`, only from and to namespace ${formatList(namespaces)}`) : "";
+  const scope = namespaces ? printable(`, only for namespace ${formatList(namespaces)}`) : "";
   const askedFromMs = coverage[0]?.fromMs ?? fromMs;
   const basis = askedFromMs < recordStartMs ? ` of the requested ${ageText(toMs - askedFromMs)}` : "";
   const period = `${formatTimestamp(fromMs)} to ${formatTimestamp(toMs)} (${ageText(toMs - fromMs)})`;
@@ -174,7 +174,7 @@ export function gapTexts(gaps: readonly FlowGap[]): string[] {
 
 /** Prints the observed period and its coverage to standard error. */
 export async function reportPeriod(record: SavedRecord, io: CommandIo): Promise<void> {
-  await io.err.write(`${wrapLine(`Observed ${periodText(record)}.`)}\n`);
+  await writeMessage(io.err, `Observed ${periodText(record)}.`);
 }
 
 /** Prints the observed period, its coverage and its gaps to standard error. */
@@ -186,9 +186,5 @@ export async function reportCoverage(record: SavedRecord, args: Arguments, io: C
   // Without running pods there is no gap to explain an empty answer.
   if (record.nodes === 0 && !args.has("flows"))
     reasons.push("the agents are not connected to the manager, or do not record");
-  await reportWarnings(
-    [...reasons.map((reason) => printable(`Incomplete: ${reason}`)), ...gapTexts(record.gaps)],
-    io,
-    MAX_WIDTH,
-  );
+  await reportWarnings([...reasons.map((reason) => printable(`Incomplete: ${reason}`)), ...gapTexts(record.gaps)], io);
 }

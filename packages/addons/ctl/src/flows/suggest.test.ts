@@ -5,7 +5,7 @@ import { test } from "node:test";
 import type { FlowPeer, RecordedFlow } from "@bulrush/proto/flows";
 import { testFlow, testPeer, testRecord } from "@bulrush/proto/testing";
 import { tempDirectory } from "@bulrush/testkit";
-import { type CliResult, runCli as runWrapped, TESTDATA, unwrapMessages } from "../testing/run-cli.ts";
+import { runCli, TESTDATA } from "../testing/run-cli.ts";
 
 const CLUSTER = join(TESTDATA, "suggest", "cluster.yaml");
 const DRAFT = join(tempDirectory(), "draft.yaml");
@@ -36,11 +36,6 @@ const FLOWS: readonly RecordedFlow[] = [
   ingress({ kind: "hidden", namespace: "audit", name: "", address: "" }, DB, { port: 9000 }),
   ingress({ ...external("10.244.2.77"), kind: "unknown" }, DB, { port: 5432 }),
 ];
-
-async function runCli(...args: Parameters<typeof runWrapped>): Promise<CliResult> {
-  const result = await runWrapped(...args);
-  return { ...result, err: unwrapMessages(result.err) };
-}
 
 function suggest(flows: readonly RecordedFlow[], ...options: string[]) {
   return runCli(

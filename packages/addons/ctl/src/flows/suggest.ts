@@ -11,7 +11,6 @@ import { inputError, usageError } from "../errors.ts";
 import { readStateWithResources } from "../input/cluster-state.ts";
 import { FILE_OPTION, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
 import { EXCLUDE_OPTION } from "../input/repository.ts";
-import { MAX_WIDTH } from "../output/wrap.ts";
 import { findDatastore, needsDirectory } from "../standalone/find-host.ts";
 import { listRegistrations } from "./list-registrations.ts";
 import { defaultPeriodWarnings, minCoverage, readRecordedFlows, RECORD_OPTIONS, reportPeriod } from "./read-record.ts";
@@ -60,7 +59,7 @@ export const suggest: Command = {
     const namespace = await selectedNamespace(args, io);
     const record = await readRecordedFlows(args, io, { namespaces: [namespace] });
     await reportPeriod(record, io);
-    await reportWarnings(defaultPeriodWarnings(record, args), io, MAX_WIDTH);
+    await reportWarnings(defaultPeriodWarnings(record, args), io);
     if (record.namespaces?.includes(namespace) === false)
       throw inputError(
         `The record was not saved for namespace ${namespace}. Use -n ${printable(record.namespaces.join(" or -n "))}`,
@@ -73,10 +72,10 @@ export const suggest: Command = {
     let draft = suggestPolicies(input);
     const addsCalico = kind === undefined && draft.hasCalicoPolicies;
     if (addsCalico && state.isPartial && !(await mayWriteCalicoPolicies(namespace, io))) {
-      await reportNotes([NO_CALICO], io, MAX_WIDTH);
+      await reportNotes([NO_CALICO], io);
       draft = suggestPolicies({ ...input, kind: "kubernetes" });
     }
-    await reportNotes(draft.notes, io, MAX_WIDTH);
+    await reportNotes(draft.notes, io);
     const gaps = whyIncomplete(record, [namespace], minCoverage(args));
     const warnings = [
       ...(draft.broken.length > 0 ? [`Breaks ${formatList(draft.broken, 20)}. Add rules for these connections`] : []),
@@ -85,12 +84,14 @@ export const suggest: Command = {
         .map((reason) => `Incomplete: ${reason}. Observe for longer; "bulrushctl flows" lists the gaps`),
       ...draft.warnings,
     ];
-    await reportWarnings(state.warnings, io, MAX_WIDTH);
-    if (forbidden.length > 0) await reportWarnings([unreadRegistrationsWarning(forbidden, namespace)], io, MAX_WIDTH);
-    await reportWarnings(warnings, io, MAX_WIDTH);
+    await reportWarnings(state.warnings, io);
+    if (forbidden.length > 0) await reportWarnings([unreadRegistrationsWarning(forbidden, namespace)], io);
+    await reportWarnings(warnings, io);
     if (draft.problems.length > 0) throw inputError(`The draft is not valid: ${printable(draft.problems.join("; "))}`);
-    if (draft.workloads === 0)
-      throw inputError(`Nothing to draft: no workload in namespace ${namespace} has recorded traffic`);
+    if (draft.workloads === 0) {
+      const advice = args.has("namespace") ? "" : ". Use -n NAMESPACE for another namespace";
+      throw inputError(`Nothing to draft: no workload in namespace ${namespace} has recorded traffic${advice}`);
+    }
     const result = `breaks ${pluralize(draft.broken.length, "recorded connection")}`;
     if (!args.has("force")) {
       const advice = "Select another period with --since, or print the draft with --force and add the missing rules";

@@ -21,6 +21,7 @@ import { wholeNumber } from "../cli/option-values.ts";
 import { usageError } from "../errors.ts";
 import { printReplicas } from "../fleet/print-replicas.ts";
 import { printValue, withOutputFormat } from "../output/format.ts";
+import type { Output } from "../cli/io.ts";
 import { formatField } from "../output/table.ts";
 import { writeMessage } from "../output/wrap.ts";
 import { readFleetLimits, SET_OPTIONS, setLimits } from "./set-limits.ts";
@@ -105,7 +106,7 @@ export const limits: Command = withOutputFormat({
         await printReplicas(live, [], "text", io);
         await io.out.write("\n");
       }
-      await io.out.write(formatForecast(inputs, forecast, live, isPlanned));
+      await io.out.write(formatForecast(inputs, forecast, live, isPlanned, io.out));
       // The row about failover says the same as this warning.
       for (const { message } of forecast.warnings.filter(({ code }) => code !== "drops-healthy-without-one"))
         await writeMessage(io.out, `${io.out.style("yellow", "warning:")} ${message}`);
@@ -154,6 +155,7 @@ function formatForecast(
   { limit, reason, connections }: LimitForecast,
   live: FleetLimits | undefined,
   isPlanned: boolean,
+  out: Output,
 ): string {
   const { typhas } = inputs;
   const { limits } = live?.status ?? {};
@@ -170,5 +172,5 @@ function formatForecast(
       ? [["tuned", `${tuned.join(", ")} (by limits set, in place of the chart's values)`] as const]
       : []),
   ];
-  return rows.map(([name, value]) => formatField(name, value, 10)).join("");
+  return rows.map(([name, value]) => formatField(name, value, 10, out)).join("");
 }

@@ -195,7 +195,7 @@ async function printPlan(
     ["limit", `${change(previousLimit, limit)} connections per Typha (${reason})`],
     ["moves", `${about}${moves} of ${total} connections ${isDryRun ? "would" : "will"} move because of this change`],
   ] as const;
-  for (const [name, value] of rows) await out.write(formatField(name, value, 22));
+  for (const [name, value] of rows) await out.write(formatField(name, value, 22, out));
   for (const { message } of warnings) await writeMessage(out, `${out.style("yellow", "warning:")} ${message}`);
   await out.flush();
 }

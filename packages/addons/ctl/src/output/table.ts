@@ -1,11 +1,12 @@
 /**
- * Prints tables that fit {@link MAX_WIDTH} columns. Users paste names into other commands, so no cell is truncated.
- * Instead, a table omits its less important columns, and `-o wide` prints all of them at any width.
+ * Prints tables that fit {@link MAX_WIDTH} columns. Users paste names into other commands, so no name is truncated.
+ * Instead, a table omits its less important columns, and `-o wide` prints all of them at any width. A row that is still
+ * too long continues on the next line of a terminal. In a pipe, it stays on one line, so that grep finds all of it.
  */
 import { printable } from "@bulrush/base";
-import type { CommandIo } from "../cli/io.ts";
+import type { CommandIo, Output } from "../cli/io.ts";
 import { reportNotes } from "../cli/report.ts";
-import { MAX_WIDTH, wrapLine } from "./wrap.ts";
+import { MAX_WIDTH, messageWidth, wrapLine } from "./wrap.ts";
 
 export type TableFormat = "text" | "wide";
 type Cells = readonly string[];
@@ -25,6 +26,9 @@ export interface Layout {
 }
 
 const GAP = "   ";
+const CONTINUATION = "    ";
+/** The most room that the other columns leave for the last one, which can hold a list or a sentence. */
+const LAST_COLUMN_ROOM = 24;
 const SUMMARY_START = "Certificates: ".length;
 
 export function isTableFormat(format: string): format is TableFormat {
@@ -51,8 +55,9 @@ export async function printTable(
   const header = select(titles);
   const rows = allRows.map(select);
   const widths = columnWidths(rows, continued?.widths ?? header.map(({ length }) => length), maxWidth);
-  if (continued === undefined) await io.out.write(`${io.out.style("bold", formatRow(header, widths, maxWidth))}\n`);
-  for (const row of rows) await io.out.write(`${formatRow(row, widths, maxWidth)}\n`);
+  const rowText = (cells: Cells): string => formatRow(cells, widths, maxWidth, io.out);
+  if (continued === undefined) await io.out.write(`${io.out.style("bold", rowText(header))}\n`);
+  for (const row of rows) await io.out.write(`${rowText(row)}\n`);
   const omitted = titles.filter((title) => !header.includes(title) && !wideOnly.includes(title));
   if (continued === undefined && omitted.length > 0) {
     await io.out.flush();
@@ -61,14 +66,14 @@ export async function printTable(
   return { columns, widths };
 }
 
-/** Formats a name and its value, which starts at the column `start` and wraps there. */
-export function formatField(name: string, value: string, start: number): string {
-  return `${wrapLine(name.padEnd(start) + printable(value), MAX_WIDTH, start)}\n`;
+/** Formats a name and its value, which starts at the column `start` and, on a terminal, wraps there. */
+export function formatField(name: string, value: string, start: number, out: Output): string {
+  return `${wrapLine(name.padEnd(start) + printable(value), messageWidth(out), start)}\n`;
 }
 
 /** Formats the "Name: value" lines of `status`. */
-export function formatSummary(values: Readonly<Record<string, string>>): string {
-  const lines = Object.entries(values).map(([name, value]) => formatField(`${name}:`, value, SUMMARY_START));
+export function formatSummary(values: Readonly<Record<string, string>>, out: Output): string {
+  const lines = Object.entries(values).map(([name, value]) => formatField(`${name}:`, value, SUMMARY_START, out));
   return lines.join("");
 }
 
@@ -89,9 +94,8 @@ function fittingColumns({ titles, wideOnly = [], optional = [] }: Table, rows: r
 /** Widens the columns for each row that then still fits. A few very long names thus do not displace the other rows. */
 function columnWidths(rows: readonly Cells[], minimums: readonly number[], maxWidth: number): readonly number[] {
   const lastColumn = minimums.length - 1;
-  // The last column needs no padding, and its text can continue on the next line.
   const lengths = rows.map((cells) =>
-    cells.map((cell, column) => (column === lastColumn ? cell.search(/ |$/) : cell.length)),
+    cells.map((cell, column) => (column === lastColumn ? Math.min(cell.length, LAST_COLUMN_ROOM) : cell.length)),
   );
   let widths = minimums;
   for (const row of lengths.sort((a, b) => totalWidth(a) - totalWidth(b))) {
@@ -105,14 +109,35 @@ function totalWidth(widths: readonly number[]): number {
   return widths.reduce((sum, width) => sum + GAP.length + width, -GAP.length);
 }
 
-/** A row that is too long continues on the next line, below the last column. */
-function formatRow(cells: Cells, widths: readonly number[], maxWidth: number): string {
-  let line = "";
-  let start = 0;
-  for (const [column, cell] of cells.entries()) {
-    start = column === 0 ? 0 : totalWidth(widths.slice(0, column)) + GAP.length;
-    const separated = column === 0 ? "" : line + GAP;
-    line = separated.padEnd(start) + cell;
+/** Aligns a row with the columns. If that would cost a line, its cells move to the left, as little as necessary. */
+function formatRow(cells: Cells, widths: readonly number[], maxWidth: number, { terminal }: Output): string {
+  const fewestLines = fillLines(cells, [], maxWidth).length;
+  let ends = widths.map((_, column) => totalWidth(widths.slice(0, column + 1)));
+  while (fillLines(cells, ends, maxWidth).length > fewestLines) ends = ends.map((end) => end - 1);
+  if (!terminal || maxWidth === Infinity) return fillLines(cells, ends, Infinity).join("");
+  return fillLines(cells, ends, maxWidth).flatMap(splitLongCell).join("\n");
+}
+
+/** Puts as many whole cells on each line as fit. The cells of the first line are padded to their columns' `ends`. */
+function fillLines([first = "", ...others]: Cells, ends: readonly number[], maxWidth: number): string[] {
+  const lines: string[] = [];
+  let line = first;
+  for (const [index, cell] of others.entries()) {
+    if (cell === "") continue;
+    const padded = lines.length === 0 ? line.padEnd(ends[index] ?? 0) : line;
+    const extended = padded + GAP + cell;
+    if (extended.length <= maxWidth) {
+      line = extended;
+      continue;
+    }
+    if (line !== "") lines.push(line);
+    line = CONTINUATION + cell;
   }
-  return wrapLine(line.trimEnd(), maxWidth, start);
+  return [...lines, line];
+}
+
+/** Breaks a line whose only cell is too long for it: at spaces if possible, and otherwise within a word. */
+function splitLongCell(line: string): string[] {
+  const wrapped = wrapLine(line, MAX_WIDTH, CONTINUATION.length);
+  return wrapped.match(new RegExp(`.{1,${MAX_WIDTH}}`, "gu")) ?? [];
 }

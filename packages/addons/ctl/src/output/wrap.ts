@@ -20,7 +20,7 @@ export function writeMessage(out: Output, text: string): Promise<void> {
  *
  * @param indent The indentation of the added lines. By default, two columns more than that of the first line.
  */
-export function wrapLine(text: string, width: number = MAX_WIDTH, indent: number = text.search(/\S|$/) + 2): string {
+export function wrapLine(text: string, width: number, indent: number = text.search(/\S|$/) + 2): string {
   if (text.length <= width) return text;
   const [first = "", ...words] = text.match(/ *(?:`[^`]*`|[^ ])+/g) ?? [];
   const lines: string[] = [];

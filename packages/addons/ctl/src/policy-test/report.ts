@@ -1,7 +1,7 @@
 import { pluralize, printable } from "@bulrush/base";
 import { nodeEndsText } from "@bulrush/verdict";
 import type { Output } from "../cli/io.ts";
-import { flowText, sideLines, verdictRecord } from "../flow/print-verdict.ts";
+import { flowText, sideLines, verdictRecord, wrapExplanation } from "../flow/print-verdict.ts";
 import { type FlowResult, isFailed, MAX_SHOWN, type TestResult } from "./run-tests.ts";
 
 /** Formats a test result as a status line, followed by the expected and actual values of each failing flow. */
@@ -11,7 +11,7 @@ export function testText({ test, passed, flows }: TestResult, out: Output): stri
   const failed = flows.filter(isFailed);
   for (const line of failed.slice(0, MAX_SHOWN).flatMap((flow) => flowLines(flow, out))) lines.push(`      ${line}`);
   if (failed.length > MAX_SHOWN) lines.push(`      ... and ${failed.length - MAX_SHOWN} more flows`);
-  return `${lines.join("\n")}\n`;
+  return wrapExplanation(lines, out);
 }
 
 /** Formats the summary of a test run, such as "3 tests, 5 flows: 2 passed, 1 failed". */

@@ -119,13 +119,13 @@ function isDecidedBy(text: string, expect: string | undefined, side: DirectedSid
   if (expect === "deny" && side.isolatedBy?.some((policy) => isNamed(policy, text))) return true;
   if (side.policy === "")
     return side.tier !== "" && [`tier ${side.tier}`, `the end of tier ${side.tier}`].includes(text);
-  const cause = decidedBy(side, side.direction);
-  const expected = inCurrentNotation(text, side.direction);
-  if (expected === cause) return true;
-  // The full form is "NAME ingress[2] (tier TIER)".
-  const [, name = "", rule, tier] = /^(.*?)(?: (\w+\[\d+\]))?(?: \(tier (.*)\))?$/.exec(expected) ?? [];
+  if (inCurrentNotation(text, side.direction) === side.by) return true;
+  // The full form is "NAME ingress[2] (tier TIER)". Version 0.2 wrote "NAME, rule 2", which counts converted rules.
+  const [, name = "", label, number, tier] =
+    /^(.*?)(?: (\w+\[\d+\])|, rule (\d+))?(?: \(tier (.*)\))?$/.exec(text) ?? [];
   if (tier !== undefined && tier !== side.tier) return false;
-  if (rule !== undefined && rule !== ruleLabelIn(cause)) return false;
+  if (label !== undefined && label !== ruleLabelIn(decidedBy(side, side.direction))) return false;
+  if (number !== undefined && Number(number) !== side.rule) return false;
   return isNamed(side.policy, name);
 }
 

@@ -226,16 +226,18 @@ test("preflight -f does not pass the checks that need a cluster or a node", asyn
 test("preflight fails and passes nothing if it cannot read its input", async () => {
   const { code, out } = await runCli(["preflight", "-f", `${TESTDATA}/absent`]);
   assert.equal(code, 1);
-  assert.match(out, /^verdicts +fail +Could not check: .*\s*\S+absent/m);
+  assert.match(out, /^verdicts +fail +Could not check: .*absent/m);
   assert.match(out, /^0 pass, /m);
 });
 
 test("preflight checks a file datastore and prints each remedy below its finding", async () => {
-  const { code, out } = await runCli(["preflight"], "", { BULRUSH_DATASTORE_DIR: `${TESTDATA}/compatibility` });
+  const env = { BULRUSH_DATASTORE_DIR: `${TESTDATA}/compatibility` };
+  const { code, out } = await runCli(["preflight"], "", env);
   assert.equal(code, 0);
-  assert.match(out, /^http-rules +warn +http-rule\.yaml:2: NetworkPolicy t\/get-only: (?:.*\n +)+?Remedy: Enforce /m);
-  assert.match(out, /^verdicts +warn +cnp-network-set\.yaml:7 (?:.*\n +)*.*NetworkSet y\/outside\n +Remedy: Add /m);
+  assert.match(out, /^http-rules +warn +http-rule\.yaml:2: NetworkPolicy t\/get-only: .*\n +Remedy: Enforce /m);
+  assert.match(out, /^verdicts +warn +cnp-network-set\.yaml:7 .*NetworkSet y\/outside\n +Remedy: Add /m);
   assert.match(out, /^kernel, iptables-legacy, forward-chain\n {2}Not checked: this depends on the node\. Run /m);
   assert.match(out, /^5 pass, 2 warn, 0 fail, 9 not checked$/m);
-  assert.doesNotMatch(out, /.{121}/);
+  const onTerminal = await runCli(["preflight"], "", env, { terminal: true });
+  assert.doesNotMatch(onTerminal.out, /.{121}/);
 });

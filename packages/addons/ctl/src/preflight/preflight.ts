@@ -5,7 +5,7 @@ import { usageError } from "../errors.ts";
 import { FILE_OPTION } from "../input/manifests.ts";
 import { printItems, withOutputFormat } from "../output/format.ts";
 import { isTableFormat, printTable, type TableFormat } from "../output/table.ts";
-import { wrapLine } from "../output/wrap.ts";
+import { writeMessage } from "../output/wrap.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { type CheckResult, isNotChecked, runChecks } from "./finding.ts";
 
@@ -56,7 +56,7 @@ async function printResults(results: readonly CheckResult[], format: TableFormat
   await printTable(io, format, { titles: ["CHECK", "STATUS", "FINDING"] }, rows);
   for (const [reason, group] of Map.groupBy(skipped, ({ message, remedy }) => `${message}. ${remedy}.`)) {
     const checks = group.map(({ check }) => check).join(", ");
-    await io.out.write(`\n${printable(checks)}\n${wrapLine(`  ${printable(reason)}`)}\n`);
+    await writeMessage(io.out, `\n${printable(checks)}\n  ${printable(reason)}`);
   }
   const counts = ["pass", "warn", "fail"].map(
     (name) => `${checked.filter(({ status }) => status === name).length} ${name}`,

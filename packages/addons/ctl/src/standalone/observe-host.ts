@@ -136,5 +136,5 @@ export async function printHost(host: StandaloneReport, manager: string | undefi
     "Failsafe out": list(host.failsafePorts.outbound),
     ...(manager !== undefined && { Manager: manager }),
   };
-  await out.write(`\n${formatSummary(rows)}`);
+  await out.write(`\n${formatSummary(rows, out)}`);
 }

@@ -40,20 +40,11 @@ export function columnsOf({ apiVersion, kind }: Resource): Columns {
   return COLUMNS[kind] ?? {};
 }
 
-/**
- * Formats a table cell, joining lists with commas and truncating to `MAX_CELL` characters. Missing values become "".
- */
+/** Formats a table cell, joining lists with commas. Missing values become "". */
 export function cellText(resource: Resource, path: string): string {
   let value: unknown = resource;
   for (const step of path.split(".")) value = isObject(value) ? value[step] : undefined;
   if (value === undefined || value === null) return "";
-  const text = Array.isArray(value)
-    ? value.map(String).join(",")
-    : typeof value === "object"
-      ? JSON.stringify(value)
-      : String(value as string | number | boolean);
-  return text.length > MAX_CELL ? `${text.slice(0, MAX_CELL - 3)}...` : text;
+  if (Array.isArray(value)) return value.map(String).join(",");
+  return typeof value === "object" ? JSON.stringify(value) : String(value as string | number | boolean);
 }
-
-/** Characters in a table cell. Longer text is truncated and ends in "...". */
-const MAX_CELL = 60;

@@ -1,4 +1,4 @@
-export { type CliResult, runCli, spawnCli, unwrapMessages } from "./run-cli.ts";
+export { type CliResult, runCli, spawnCli } from "./run-cli.ts";
 export { probeWebhook } from "../install/probe-policy.ts";
 export { FOUND_BY_KUBECTL, writeKubectlDirectory } from "./kubectl-directory.ts";
 export { KUBECONFIG_OPTIONS, optionsOf } from "../cli/cluster-options.ts";

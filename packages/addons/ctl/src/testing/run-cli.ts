@@ -20,6 +20,7 @@ export async function runCli(
   argv: readonly string[],
   input = "",
   env: Readonly<Record<string, string>> = {},
+  { terminal }: { readonly terminal: boolean } = { terminal: false },
 ): Promise<CliResult> {
   const written = { out: "", err: "" };
   const output = (name: "out" | "err") => {
@@ -29,7 +30,7 @@ export async function runCli(
         done();
       },
     });
-    return streamOutput(sink, { terminal: false, colors: false });
+    return streamOutput(sink, { terminal, colors: false });
   };
   const stdin = Readable.from(input === "" ? [] : [Buffer.from(input)]);
   const code = await main(argv, { out: output("out"), err: output("err"), stdin, env });
@@ -51,9 +52,4 @@ export async function spawnCli(
     stderr,
   } = await run(options)`${process.execPath} --conditions=bulrush-source ${BIN} ${argv}`;
   return { code: exitCode, out: stdout, err: stderr };
-}
-
-/** Joins the lines of each wrapped warning or note, so that a test does not depend on where they break. */
-export function unwrapMessages(text: string): string {
-  return text.replace(/^(?:warning|note): .*(?:\n {2}\S.*)+/gm, (message) => message.replaceAll("\n  ", " "));
 }

@@ -1,6 +1,6 @@
 import type { Direction } from "@bulrush/model";
 import type { Outcome } from "./flow.ts";
-import { isKubernetesPolicy, policyName } from "./kubernetes-cause.ts";
+import { isKubernetesPolicy, policyName } from "./policy-name.ts";
 import { ruleLabel } from "./rule-label.ts";
 
 /**

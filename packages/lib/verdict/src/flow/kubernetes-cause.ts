@@ -3,21 +3,12 @@ import { type Direction, NAMESPACE_PROFILE_PREFIX, ruleCounts } from "@bulrush/m
 import type { TierInfo } from "@bulrush/proto";
 import { type ExplainStep, ruleListOf, type SideVerdict } from "./flow.ts";
 import type { EvaluatedRules } from "./match-rule.ts";
+import { isKubernetesPolicy, policyName } from "./policy-name.ts";
 import { ruleLabel } from "./rule-label.ts";
 
 type RuleId = Pick<ExplainStep, "policy" | "rule">;
 
 const NETWORK_POLICY = /^(?:Staged)?KubernetesNetworkPolicy\//;
-
-/** Returns whether a policy ID is that of a NetworkPolicy, ClusterNetworkPolicy or other kind with Kubernetes rules. */
-export function isKubernetesPolicy(id: string): boolean {
-  return /^(?:Staged)?Kubernetes/.test(id);
-}
-
-/** Names a Kubernetes policy by the kind in its manifest: "NetworkPolicy shop/db". Returns other IDs unchanged. */
-export function policyName(id: string): string {
-  return isKubernetesPolicy(id) ? id.replace(/^Kubernetes/, "").replace("/", " ") : id;
-}
 
 /** Returns the zero-based position in the manifest of a converted rule, or null if the step is not a rule. */
 export function ruleIndex(state: EvaluatedRules, direction: Direction, { policy, rule }: RuleId): number | null {

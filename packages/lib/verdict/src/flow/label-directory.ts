@@ -12,7 +12,7 @@ import {
 } from "@bulrush/model";
 import type { WorkloadEndpointID } from "@bulrush/proto";
 import type { LabelReader } from "@bulrush/selector";
-import { isKubernetesPolicy } from "./kubernetes-cause.ts";
+import { isKubernetesPolicy } from "./policy-name.ts";
 import { labelFacts, mismatchText, podsText } from "./selector-text.ts";
 import { podOwner } from "./pod-owner.ts";
 import type { UnselectedPolicy } from "./flow.ts";

@@ -8,6 +8,7 @@ test("a cause that version 0.2 wrote names the same rule in the current notation
     "egress rule 1 of NetworkPolicy shop/db": "NetworkPolicy shop/db egress[0]",
     'egress rule 2 ("out of scope") of ClusterNetworkPolicy c': 'ClusterNetworkPolicy c egress[1] ("out of scope")',
     "GlobalNetworkPolicy/p, rule 1 (tier t)": "GlobalNetworkPolicy/p egress[1] (tier t)",
+    "KubernetesClusterNetworkPolicy/c, rule 3 (tier kube-admin)": "ClusterNetworkPolicy c",
     "NetworkPolicy shop/db (no rule allows it)": "NetworkPolicy shop/db (no rule allows it)",
   };
   for (const [old, current] of Object.entries(cases)) {

@@ -1,9 +1,10 @@
 /** The notation for a rule in all text that people read. */
 import { type Direction, formatPath } from "@bulrush/model";
+import { isKubernetesPolicy, policyName } from "./policy-name.ts";
 
 const LABEL = /(?<= )(?:in|e)gress\[\d+\]/;
 /** Version 0.2 wrote `ingress rule 1 ("name") of NetworkPolicy shop/db`, and counted from 1. */
-const OLD_KUBERNETES_CAUSE = /^(ingress|egress) rule (\d+)( \(".*"\))? of (.+)$/;
+const OLD_KUBERNETES_CAUSE = /^(ingress|egress) rule ([1-9]\d*)( \(".*"\))? of (.+)$/;
 /** Version 0.2 wrote `GlobalNetworkPolicy/p, rule 0 (tier t)`, and counted from 0. */
 const OLD_CALICO_CAUSE = /^(\S+), rule (\d+)( \(tier .*\))?$/;
 
@@ -26,6 +27,8 @@ export function inCurrentNotation(cause: string, direction: Direction): string {
   }
   const calico = OLD_CALICO_CAUSE.exec(cause);
   if (calico === null) return cause;
-  const [, policy, index, tier = ""] = calico;
+  const [, policy = "", index, tier = ""] = calico;
+  // A Kubernetes rule converts to several rules, so the number is not its position in the manifest.
+  if (isKubernetesPolicy(policy)) return policyName(policy);
   return `${policy} ${ruleLabel(direction, Number(index))}${tier}`;
 }
