@@ -16,7 +16,8 @@ export const SYNC_CLIENT_ERROR_CODES = {
   SYNC_CLIENT_TIMEOUT: "A dial, read or write timed out; `data.phase` identifies the operation",
   SYNC_CLIENT_REJECTED: "The server rejected the hello; `data.reject` is its code",
   SYNC_CLIENT_GOODBYE: "The server ended the stream; `data.goodbye` is its code",
-  SYNC_CLIENT_STALE: "The server is stale or lacks an awaited pod, and the client still has another",
+  SYNC_CLIENT_STALE:
+    "The client left a server that is stale or lacks a new pod of this node, because it has another server to use",
   SYNC_CLIENT_PROTOCOL: "The server violated the protocol",
   SYNC_CLIENT_CLOSED: "The connection closed without a goodbye message",
 } as const;
