@@ -258,11 +258,16 @@ describe("with kubectl and Helm", { skip: skipWithoutKube() }, () => {
       - {type: chart, path: "*", environment: prod, namespace: "{name}", values: [{lock: true}, "env/prod/{name}.yaml"]}`,
   };
   for (const [title, change, code, output] of [
-    ["values outside the chart", { "env/prod/c.yaml": "port: 22" }, 1, /TCP 22\n.*NetworkPolicy c\/p\n +in prod\n/],
+    [
+      "values outside the chart",
+      { "env/prod/c.yaml": "port: 22" },
+      1,
+      /TCP 22\n.*NetworkPolicy c\/p ingress\[0\]\n +in prod\n/,
+    ],
     ["values that override earlier ones", { "env/dev/c.yaml": "port: 22" }, 1, /TCP 22\n.*\n +in dev\n/],
     ["an image", { "env/prod/c.yaml": "{port: 82, tag: b}" }, 0, /^no flow changes.*\n$/],
     ["undeclared values", { "c/values-new.yaml": "port: 22" }, 2, /values-new\.yaml \(port\)/],
-    ["a shared kustomization", { "k/p.yaml": named("k", "22") }, 1, /pay\/k\n +in dev, prod\n/],
+    ["a shared kustomization", { "k/p.yaml": named("k", "22") }, 1, /pay\/k ingress\[0\]\n +in dev, prod\n/],
     ["a policy that the kustomization leaves out", { "k/q.yaml": named("q", "22") }, 2, /outside the declared roots/],
   ] as const)
     test(`diff of declared roots exits with ${code} for ${title}`, async () => {
