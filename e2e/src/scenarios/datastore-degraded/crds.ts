@@ -26,11 +26,13 @@ export async function loadPermissiveCrds(admin: KubeAdmin, group: string): Promi
       readonly names: { readonly kind: string };
       readonly versions: readonly object[];
     };
+    // A selectable field must be declared in the schema.
+    const permissive = versions.map((version) => ({ ...version, schema: PERMISSIVE_SCHEMA, selectableFields: [] }));
     byKind.set(names.kind, {
       apiVersion,
       kind,
       metadata: { ...(metadata.name !== undefined && { name: metadata.name }), annotations: metadata["annotations"] },
-      spec: { ...rest, names, versions: versions.map((version) => ({ ...version, schema: PERMISSIVE_SCHEMA })) },
+      spec: { ...rest, names, versions: permissive },
     });
   }
   return byKind;
