@@ -95,8 +95,9 @@ async function checkSeed(run: HostRun, seed: number): Promise<string[][]> {
       oneWay,
     };
   };
-  const results = await prober.run(flows.map(({ flow, verdict }) => probeOf(flow, verdict?.verdict === "allow")));
-  const wrong = flows.filter(({ verdict }, i) => results[i] !== (verdict?.verdict === "allow"));
+  const probed = flows.map((each) => ({ ...each, probe: probeOf(each.flow, each.verdict?.verdict === "allow") }));
+  const results = await prober.run(probed.map(({ probe }) => probe));
+  const wrong = probed.filter(({ probe }, i) => results[i] !== probe.expect);
   if (wrong.length === 0) return flows.map(({ flow, verdict }) => casesOf(flow, verdict, withOverlay));
   throw new Error(
     [
@@ -106,10 +107,21 @@ async function checkSeed(run: HostRun, seed: number): Promise<string[][]> {
         .slice(0, 10)
         .map(({ flow, verdict }) => `${JSON.stringify(flow.text)} (${flow.kinds.join()}) is not: ${verdict?.verdict}`),
       `first verdict: ${JSON.stringify(wrong[0]?.verdict, (name, value: unknown) => (name === "steps" ? undefined : value))}`,
+      ...trackedConnections(run.session, wrong[0]?.probe.sourcePort),
       "resources:",
       ...random.map((resource) => JSON.stringify(resource)),
     ].join("\n"),
   );
+}
+
+/** Returns each node's conntrack entries with a port. They show whether a probe matched an earlier flow, and bypassed policy. */
+function trackedConnections({ cluster: { network } }: LabSession, port: number | undefined): string[] {
+  return lab.NODES.flatMap(({ name }) => {
+    const { namespace } = must(network.host(name), name);
+    const { stdout = "" } = namespace.run(() => execaSync({ reject: false })`conntrack --dump`);
+    const entries = stdout.split("\n").filter((line) => line.includes(`port=${port} `));
+    return [`conntrack entries of ${name} with the source port ${port}:`, ...entries];
+  });
 }
 
 /** Excludes rules for source ports, which masquerading picks at random, and doNotTrack policy unless it is wanted. */
