@@ -118,7 +118,8 @@ async function checkSeed(run: HostRun, seed: number): Promise<string[][]> {
 function trackedConnections({ cluster: { network } }: LabSession, port: number | undefined): string[] {
   return lab.NODES.flatMap(({ name }) => {
     const { namespace } = must(network.host(name), name);
-    const { stdout = "" } = namespace.run(() => execaSync({ reject: false })`conntrack --dump`);
+    // The shell turns a missing program into empty output, so that the failure is still reported.
+    const { stdout } = namespace.run(() => execaSync({ reject: false, shell: true })`conntrack --dump`);
     const entries = stdout.split("\n").filter((line) => line.includes(`port=${port} `));
     return [`conntrack entries of ${name} with the source port ${port}:`, ...entries];
   });
