@@ -40,7 +40,8 @@ async function identify(rig: Rig, setup: Setup, client: readonly string[]): Prom
   const run = execa({ env, extendEnv: false, stdin: "ignore", all: true, reject: false, timeout: 60_000 });
   const { all: output, timedOut } = await run`${setup.wrapper ?? ["sh", "-c"]} ${`exec ${line}`}`;
   assert.equal(timedOut, false, output);
-  const [, user] = /User "(.+?)" cannot list/.exec(output) ?? [];
+  // On a terminal, the message may wrap between any two words.
+  const [, user] = /User\s+"(.+?)"\s+cannot\s+list/.exec(output) ?? [];
   return { ...(user !== undefined && { user }), output };
 }
 

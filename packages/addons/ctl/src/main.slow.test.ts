@@ -48,8 +48,10 @@ test("every command with -o accepts the same names for the human format", async 
   }
   const shop = ["-f", join(TESTDATA, "shop")];
   for (const argv of [["rules", ...shop], ["validate", ...shop], ["version"]])
-    for (const format of ["text", "table", "wide"])
-      assert.deepEqual(await runCli([...argv, "-o", format]), await runCli(argv));
+    for (const format of ["text", "table"]) assert.deepEqual(await runCli([...argv, "-o", format]), await runCli(argv));
+  // Without a table, wide has no columns to add.
+  for (const argv of [["validate", ...shop], ["version"]])
+    assert.deepEqual(await runCli([...argv, "-o", "wide"]), await runCli(argv));
 });
 
 test("kubectl's spellings are accepted", async () => {
