@@ -2,7 +2,7 @@
 import { type BrokenConnection, replayChange, type ReplayResult } from "@bulrush/analysis/replay";
 import { formatList, hasCode, messageOf, pluralize, printable } from "@bulrush/base";
 import { formatTimestamp, type Key, sameValue, SERVICE_ACCOUNT_PROFILE_PREFIX, type Update } from "@bulrush/model";
-import { recordWarnings, whyIncomplete } from "@bulrush/proto/flows";
+import { whyIncomplete } from "@bulrush/proto/flows";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo, Output } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
@@ -153,8 +153,6 @@ export function replayText(replay: Replay, out: Output): string {
       printable(`  ${from} -> ${to}  ${traffic}  ${seen}, last seen ${formatTimestamp(lastMs)}`),
     ...causes.map((cause) => `    ${printable(cause)}`),
   ]);
-  // The observed period already shows that a record is young, but not that an earlier one was lost.
-  const redundant = "unavailable" in replay || replay.lostFromMs !== undefined ? [] : recordWarnings(replay);
-  const shownNotes = notes.filter((note) => !redundant.includes(note)).map(printable);
+  const shownNotes = notes.map((note) => printable(note));
   return [title, ...lines, ...shownNotes, ""].map((line) => wrapLine(line, messageWidth(out))).join("\n");
 }
