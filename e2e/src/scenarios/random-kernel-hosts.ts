@@ -1,6 +1,7 @@
-import { must, seededRandom } from "@bulrush/base";
+import { closing, must, seededRandom } from "@bulrush/base";
 import { parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
+import { openConntrack } from "@bulrush/netlink";
 import { Choices } from "@bulrush/testkit";
 import { execaSync } from "execa";
 import { programServices } from "../harness/lab/kube-proxy.ts";
@@ -13,6 +14,7 @@ import type { FlowPicker } from "../harness/random/random-flows.ts";
 import * as lab from "../harness/random/random-hosts.ts";
 
 const FLOWS = 400;
+const IPPROTO_UDP = 17;
 /** The number of further seeds after which a case that has not occurred is a failure. */
 const MAX_EXTRA_SEEDS = 40;
 
@@ -96,6 +98,7 @@ async function checkSeed(run: HostRun, seed: number): Promise<string[][]> {
     };
   };
   const probed = flows.map((each) => ({ ...each, probe: probeOf(each.flow, each.verdict?.verdict === "allow") }));
+  forgetUdpFlows(run.session);
   const results = await prober.run(probed.map(({ probe }) => probe));
   const wrong = probed.filter(({ probe }, i) => results[i] !== probe.expect);
   if (wrong.length === 0) return flows.map(({ flow, verdict }) => casesOf(flow, verdict, withOverlay));
@@ -112,6 +115,18 @@ async function checkSeed(run: HostRun, seed: number): Promise<string[][]> {
       ...random.map((resource) => JSON.stringify(resource)),
     ].join("\n"),
   );
+}
+
+/**
+ * Deletes the UDP flows of earlier seeds. A tracked flow outlives the policy that allowed it, and masquerading chose its
+ * source port at random, so a new probe could match it and pass.
+ */
+function forgetUdpFlows({ cluster: { network } }: LabSession): void {
+  for (const { name } of lab.NODES) {
+    const { namespace } = must(network.host(name), name);
+    using conntrack = closing(namespace.run(() => openConntrack()));
+    conntrack.deleteFlowsWhere(({ protocol }) => protocol === IPPROTO_UDP);
+  }
 }
 
 /** Returns each node's conntrack entries with a port. They show whether a probe matched an earlier flow, and bypassed policy. */
