@@ -12,9 +12,9 @@ import { casesOf, explainHostFlow, type HostFlow, pickHostFlow, REQUIRED_CASES }
 import { hostResources, RandomCluster } from "../harness/random/random-cluster.ts";
 import type { FlowPicker } from "../harness/random/random-flows.ts";
 import * as lab from "../harness/random/random-hosts.ts";
+import { IPPROTO_UDP } from "./hostile-node/packets.ts";
 
 const FLOWS = 400;
-const IPPROTO_UDP = 17;
 /** The number of further seeds after which a case that has not occurred is a failure. */
 const MAX_EXTRA_SEEDS = 40;
 
@@ -129,13 +129,13 @@ function forgetUdpFlows({ cluster: { network } }: LabSession): void {
   }
 }
 
-/** Returns each node's conntrack entries with a port. They show whether a probe matched an earlier flow, and bypassed policy. */
+/** Returns each node's conntrack entries with a source port. They show whether a probe matched an earlier flow, and bypassed policy. */
 function trackedConnections({ cluster: { network } }: LabSession, port: number | undefined): string[] {
   return lab.NODES.flatMap(({ name }) => {
     const { namespace } = must(network.host(name), name);
-    // The shell turns a missing program into empty output, so that the failure is still reported.
-    const { stdout } = namespace.run(() => execaSync({ reject: false, shell: true })`conntrack --dump`);
-    const entries = stdout.split("\n").filter((line) => line.includes(`port=${port} `));
+    using conntrack = closing(namespace.run(() => openConntrack()));
+    const flows = conntrack.flows().filter(({ original }) => original.sourcePort === port);
+    const entries = flows.map((flow) => JSON.stringify(flow));
     return [`conntrack entries of ${name} with the source port ${port}:`, ...entries];
   });
 }
