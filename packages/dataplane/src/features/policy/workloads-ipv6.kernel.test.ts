@@ -210,10 +210,15 @@ function defineTests(): void {
 
     lab.run("ip -n next addr add fd07::99/128 dev v6if0 nodad");
     const [forger, server] = [await lab.openUdpSocket("next", "fd07::99", 0), await lab.openUdpSocket("ext", EXT6, 53)];
+    const owner = await lab.openUdpSocket("next", SECOND, 0);
+    // The genuine datagram goes first, to resolve the gateway. A neighbor solicitation takes its source from the
+    // waiting packet, so that of a forged one would be dropped, and the datagram would never leave the pod.
+    owner.send(EXT6, 53, "genuine");
+    assert.equal(await server.receive(), "genuine");
     forger.send(EXT6, 53, "forged");
     assert.equal(await server.receive(), "");
-    (await lab.openUdpSocket("next", SECOND, 0)).send(EXT6, 53, "genuine");
-    assert.equal(await server.receive(), "genuine");
+    owner.send(EXT6, 53, "again");
+    assert.equal(await server.receive(), "again");
     lab.removePod("next");
   });
 
