@@ -19,7 +19,7 @@ import { totalsTable } from "./totals.ts";
 const DIAGNOSTIC_METRICS: readonly RegExp[] = [
   /conntrack|quick reuse|, against |nftables read-back|no-op event|events in scope|for each other replica/,
   /^manager (CPU per|CPU for a|idle CPU|start CPU|peak RSS)|updates sent for status reports|private memory$/,
-  /latency samples|events written|API server and etcd CPU|peak RSS at start|become wide|data sent/,
+  /latency samples|events written|API server and etcd CPU|peak RSS at start|become wide|data sent|stall of the clients/,
   /^(agent exits|failed readiness probes|connections)$/,
   /RSS when idle|RSS with policy changes|RSS, increase/,
 ];
