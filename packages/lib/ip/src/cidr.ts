@@ -101,6 +101,20 @@ export function outermostCidrs(cidrs: readonly Cidr[]): Cidr[] {
   return disjoint;
 }
 
+/** Returns whether an address is in one of the CIDRs that {@link outermostCidrs} returned for masked CIDRs. */
+export function inDisjointCidrs(cidrs: readonly Cidr[], address: Address): boolean {
+  let low = 0;
+  let high = cidrs.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    const cidr = cidrs[middle] as Cidr;
+    if (containsAddress(cidr, address)) return true;
+    if (compareAddresses(cidr, address) < 0) low = middle + 1;
+    else high = middle;
+  }
+  return false;
+}
+
 /** Returns the canonical text of a CIDR with its host bits cleared, or undefined if the text is invalid. */
 export function canonicalCidr(text: string): string | undefined {
   const cidr = parseCidr(text);

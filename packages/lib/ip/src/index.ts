@@ -20,6 +20,7 @@ export {
   containsAddress,
   containsCidr,
   formatCidr,
+  inDisjointCidrs,
   isHostCidr,
   isMasked,
   lastAddress,

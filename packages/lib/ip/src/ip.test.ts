@@ -12,8 +12,10 @@ import {
   containsCidr,
   formatAddress,
   formatCidr,
+  inDisjointCidrs,
   lastAddress,
   maskCidr,
+  outermostCidrs,
   OverlapCover,
   parseAddress,
   parseCidr,
@@ -110,6 +112,18 @@ test("IPv6 addresses round-trip through text and bytes", () => {
       const address = { family: 6 as const, words };
       assert.deepEqual(parseAddress(formatAddress(address)), address);
       assert.deepEqual(addressFromBytes(addressBytes(address)), address);
+    }),
+  );
+});
+
+test("inDisjointCidrs agrees with a scan of the overlapping CIDRs", () => {
+  fc.assert(
+    fc.property(fc.array(anyCidr, { maxLength: 30 }), anyCidr, (cidrs, probe) => {
+      const disjoint = outermostCidrs(cidrs);
+      for (const address of [probe, ...cidrs].flatMap((cidr) => [cidr, lastAddress(cidr)])) {
+        const expected = cidrs.some((cidr) => containsAddress(cidr, address));
+        assert.equal(inDisjointCidrs(disjoint, address), expected, formatAddress(address));
+      }
     }),
   );
 });

@@ -1,25 +1,47 @@
-import { type Address, CidrTrie, type Family, parseCidr } from "@bulrush/ip";
+import {
+  type Address,
+  type Cidr,
+  type Family,
+  inDisjointCidrs,
+  maskCidr,
+  outermostCidrs,
+  parseCidr,
+} from "@bulrush/ip";
+
+/** The networks of one IP family. */
+interface FamilyNets {
+  /** Disjoint and in ascending order. A trie of them would need about three times the memory. */
+  readonly cidrs: Cidr[];
+  readonly isEverything: boolean;
+}
 
 /** A list of networks, indexed by IP family. A family is absent if the list has none of its networks. */
-type NetList = { [F in Family]?: { readonly trie: CidrTrie<true>; isEverything: boolean } } & { readonly text: string };
+type NetList = { [F in Family]?: FamilyNets } & { readonly text: string };
 
 /** A rule can list thousands of networks, and is matched against every tracked connection. Rules are immutable. */
 const cache = new WeakMap<readonly string[], NetList>();
 
 /** Returns the index of a list of CIDRs, which must not change afterward. `text` joins them with commas. */
 export function netList(nets: readonly string[]): NetList {
-  let list = cache.get(nets);
-  if (list !== undefined) return list;
-  cache.set(nets, (list = { text: nets.join(", ") }));
-  for (const cidr of nets.flatMap((net) => parseCidr(net) ?? [])) {
-    const ofFamily = (list[cidr.family] ??= { trie: new CidrTrie(), isEverything: false });
-    ofFamily.trie.set(cidr, true);
-    ofFamily.isEverything ||= cidr.prefixLength === 0;
+  const cached = cache.get(nets);
+  if (cached !== undefined) return cached;
+  const masked = nets.flatMap((net) => {
+    const cidr = parseCidr(net);
+    return cidr === undefined ? [] : maskCidr(cidr);
+  });
+  const list: NetList = { text: nets.join(", ") };
+  for (const cidr of outermostCidrs(masked)) {
+    // A /0 contains all other networks of its family, so it is the only one.
+    const ofFamily = (list[cidr.family] ??= { cidrs: [], isEverything: cidr.prefixLength === 0 });
+    ofFamily.cidrs.push(cidr);
   }
+  cache.set(nets, list);
   return list;
 }
 
 /** Returns true if the address is known and in one of the CIDRs. */
 export function inNets(nets: readonly string[], address: Address | undefined): boolean {
-  return address !== undefined && netList(nets)[address.family]?.trie.lookup(address) !== undefined;
+  if (address === undefined) return false;
+  const ofFamily = netList(nets)[address.family];
+  return ofFamily !== undefined && inDisjointCidrs(ofFamily.cidrs, address);
 }
