@@ -40,6 +40,7 @@ export class FakeHost {
   /** Calls made on the nftables watch, in order. */
   readonly watchCalls: ("pause" | "resume")[] = [];
   flowSockets: Kernel["flowSockets"];
+  openPacketQueue: Kernel["openPacketQueue"];
   readonly flowBatches: FlowBatch[] = [];
   /** If true, opening the nftables watch fails. */
   failNftWatch = false;
@@ -85,6 +86,7 @@ export class FakeHost {
         return { pause, resume, close: () => Promise.resolve() };
       },
       ...(this.flowSockets && { flowSockets: this.flowSockets }),
+      ...(this.openPacketQueue && { openPacketQueue: this.openPacketQueue }),
       close: () => undefined,
     };
     return createDataplane({

@@ -73,6 +73,8 @@ export class PacketHold implements Reconciler {
   readonly #flooding = new Set<number>();
   #admissions = new Map<number, Admission>();
   #discovery: PodDiscoveryResult | undefined;
+  /** Monotonic time of the latest message. Every address that is published had arrived by then. */
+  #updatedAtMs = -Infinity;
   /** Monotonic time at which the table must be rendered again, even if no pod has changed. */
   #renderAtMs = Infinity;
   /** Monotonic time as of which the table was last rendered. */
@@ -102,6 +104,7 @@ export class PacketHold implements Reconciler {
   }
 
   onUpdate(message: ToDataplane): void {
+    this.#updatedAtMs = this.#host.clock.monotonicMs();
     if (message.msg === "HostMetadataUpdate") this.#nodes.set(message.hostname, message);
     else if (message.msg === "HostMetadataRemove") this.#nodes.delete(message.hostname);
     else if (message.msg === "IPAMPoolUpdate") this.#pools.set(message.id, message.pool.cidr);
@@ -144,13 +147,16 @@ export class PacketHold implements Reconciler {
 
   #admit(discovery: PodDiscoveryResult, nowMs: number): void {
     const previous = this.#admissions;
+    // Other nodes need no more time because this apply was throttled. The wait must still outlast this apply, which
+    // writes the pod's source checks and routes.
+    const settledAtMs = Math.max(this.#updatedAtMs + SETTLE_MS, nowMs + 1);
     const admit = (pod: AttachedPod): Admission => {
       // Pods that predate the agent may have connections, which must not stall.
       const old =
         this.#discovery === undefined ? { sinceMs: nowMs, holdUntilMs: nowMs, ...pod } : previous.get(pod.index);
       const sinceMs = old?.sinceMs ?? nowMs;
       if (this.#host.endpoints.allowsUnknownPods) return { ...pod, sinceMs, holdUntilMs: nowMs };
-      if (pod.isPublished && old?.isPublished !== true) return { ...pod, sinceMs, holdUntilMs: nowMs + SETTLE_MS };
+      if (pod.isPublished && old?.isPublished !== true) return { ...pod, sinceMs, holdUntilMs: settledAtMs };
       const firstHoldMs = this.#host.config.kubernetesDatastore ? FIRST_HOLD_MS : 0;
       return { ...pod, sinceMs, holdUntilMs: old?.holdUntilMs ?? nowMs + firstHoldMs };
     };

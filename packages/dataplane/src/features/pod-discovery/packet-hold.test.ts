@@ -1,0 +1,108 @@
+import assert from "node:assert/strict";
+import { afterEach, beforeEach, describe, it } from "node:test";
+import type { PacketQueueOptions } from "@bulrush/netlink";
+import type { ToDataplane } from "@bulrush/proto";
+import type { InspectableDataplane } from "../../api/handle.ts";
+import { FakeHost } from "../../testing/fake-host.ts";
+import { IN_SYNC, profile, workload } from "../../testing/messages.ts";
+
+/** The time that docs/reference/cni.md promises to other nodes. */
+const PROMISED_MS = 150;
+const ADDRESS = "10.65.0.2";
+const POD = workload("a", { ipv4_nets: [`${ADDRESS}/32`] });
+const VETH = {
+  index: 5,
+  name: "veth5",
+  kind: "veth",
+  parentNamespaceId: 0,
+  up: true,
+  running: true,
+  flags: 0,
+  mtu: 1500,
+};
+
+function sandboxUpdate(isPublished: boolean): ToDataplane {
+  const sandbox = { workload: POD.id.workload, uid: "a", interface: VETH.name, mac: "", addresses: [ADDRESS] };
+  const state = { isMirrorPodDue: false, endpoint: "datastore", isPublished } as const;
+  return { msg: "SandboxesUpdate", sandboxes: [{ ...sandbox, ...state }] };
+}
+
+describe("the first packet of a new pod", () => {
+  let host: FakeHost;
+  let dataplane: InspectableDataplane;
+  let verdict: string | undefined;
+
+  beforeEach(async () => {
+    let queue: PacketQueueOptions | undefined;
+    host = new FakeHost();
+    host.openPacketQueue = (options) => {
+      queue = options;
+      return { close: () => Promise.resolve() };
+    };
+    dataplane = host.start({ DatastoreType: "kubernetes" });
+    await host.send(dataplane, IN_SYNC);
+    host.routes.putLink(VETH);
+    host.routes.putRoute({ destination: `${ADDRESS}/32`, device: VETH.index });
+    await host.send(dataplane, sandboxUpdate(false), POD);
+
+    verdict = undefined;
+    const packet = { isPrerouting: true, inputDevice: VETH.index, mark: 0, bytes: new Uint8Array() };
+    assert.ok(queue);
+    queue.onPacket({ ...packet, setVerdict: (value) => (verdict = value) });
+    await host.advance(1000);
+  });
+  afterEach(() => dataplane.stop());
+
+  /** Sends updates until the dataplane postpones one. */
+  async function throttleApplies(): Promise<void> {
+    for (let sequence = 1; ; sequence++) {
+      await host.send(dataplane, profile(`p${sequence}`, [], []));
+      dataplane.mark(sequence);
+      await host.settle();
+      if (!host.applied.includes(sequence)) return;
+    }
+  }
+
+  async function assertAcceptedAfter(waitMs: number): Promise<void> {
+    await host.advance(waitMs - 1);
+    assert.equal(verdict, undefined);
+    await host.advance(1);
+    assert.equal(verdict, "accept");
+  }
+
+  it("waits for other nodes once the address is published", async () => {
+    await host.send(dataplane, sandboxUpdate(true));
+    await assertAcceptedAfter(PROMISED_MS);
+  });
+
+  it("waits no longer if this node's applies are throttled", async () => {
+    await throttleApplies();
+    await host.send(dataplane, sandboxUpdate(true));
+    await assertAcceptedAfter(PROMISED_MS);
+  });
+
+  it("waits from the publication, not from an earlier update that the same apply covers", async () => {
+    await throttleApplies();
+    await host.advance(60);
+    await host.send(dataplane, sandboxUpdate(true));
+    await assertAcceptedAfter(PROMISED_MS);
+  });
+});
+
+it("does not open a pod's interface in the apply that writes its rules, even if its address is long known", async (context) => {
+  const host = new FakeHost();
+  host.openPacketQueue = () => ({ close: () => Promise.resolve() });
+  const dataplane = host.start({ DatastoreType: "kubernetes" });
+  context.after(() => dataplane.stop());
+  const isOpen = (): boolean | undefined =>
+    host.nft.readTable("inet", "calico-hold")?.sets.get("open-interfaces")?.elements.has(VETH.name);
+  await host.send(dataplane, sandboxUpdate(true), POD, IN_SYNC);
+  await host.advance(1000);
+
+  host.routes.putLink(VETH);
+  host.routes.putRoute({ destination: `${ADDRESS}/32`, device: VETH.index });
+  await host.settle();
+  assert.equal(isOpen(), false);
+  await host.advance(1);
+  assert.equal(isOpen(), true);
+});
