@@ -22,7 +22,9 @@ import { watchDisconnects } from "./disconnects.ts";
 
 /** Twenty pods are replaced each second. */
 const EVENTS_PER_SECOND = 40;
-const ROUNDS = 7;
+const RECONNECT_ROUNDS = 7;
+/** Typha's warm-up and one major collection inflate about six samples, which must not decide the median. */
+const SHORT_LIVED_PODS = 25;
 const QUIET_MS = 300;
 
 /** Returns the write of a new pod. The workload leaves this address of each other node's first block unused. */
@@ -74,7 +76,7 @@ function startChurn(testbed: BenchTestbed): AsyncDisposable {
 
 /** Creates and deletes pods that may send DNS queries to all namespaces. The control's rule names the DNS pods. */
 export async function* shortLivedPods(testbed: BenchTestbed): AsyncIterable<Result> {
-  const nodes = otherNodes(testbed, ROUNDS);
+  const nodes = otherNodes(testbed, SHORT_LIVED_PODS);
   await using clients = new LightClients(testbed, testbed.stacks[0], nodes, "normal");
   await clients.run("connect");
   const run = async (namespace: string, peer: object): Promise<number[]> => {
@@ -107,7 +109,7 @@ export async function* wideReconnects(testbed: BenchTestbed): AsyncIterable<Resu
   const run = async (): Promise<number[]> => {
     const costs = [];
     const endMs = performance.now() + 60_000;
-    while (costs.length < ROUNDS && performance.now() < endMs) {
+    while (costs.length < RECONNECT_ROUNDS && performance.now() < endMs) {
       await sleep(1000);
       const beforeMs = stack.threadCpuMs("typha");
       const { bytes } = await clients.run("reconnect");
