@@ -30,10 +30,10 @@ function sandboxUpdate(isPublished: boolean): ToDataplane {
 describe("the first packet of a new pod", () => {
   let host: FakeHost;
   let dataplane: InspectableDataplane;
+  let queue: PacketQueueOptions | undefined;
   let verdict: string | undefined;
 
   beforeEach(async () => {
-    let queue: PacketQueueOptions | undefined;
     host = new FakeHost();
     host.openPacketQueue = (options) => {
       queue = options;
@@ -41,17 +41,25 @@ describe("the first packet of a new pod", () => {
     };
     dataplane = host.start({ DatastoreType: "kubernetes" });
     await host.send(dataplane, IN_SYNC);
-    host.routes.putLink(VETH);
-    host.routes.putRoute({ destination: `${ADDRESS}/32`, device: VETH.index });
-    await host.send(dataplane, sandboxUpdate(false), POD);
+  });
+  afterEach(() => dataplane.stop());
 
+  /** Adds the pod's interface, and queues a packet from it. */
+  async function startPod(): Promise<void> {
+    host.routes.putRoute({ destination: `${ADDRESS}/32`, device: VETH.index });
+    host.routes.putLink(VETH);
+    await host.settle();
     verdict = undefined;
     const packet = { isPrerouting: true, inputDevice: VETH.index, mark: 0, bytes: new Uint8Array() };
     assert.ok(queue);
     queue.onPacket({ ...packet, setVerdict: (value) => (verdict = value) });
+  }
+
+  async function startUnpublishedPod(): Promise<void> {
+    await startPod();
+    await host.send(dataplane, sandboxUpdate(false), POD);
     await host.advance(1000);
-  });
-  afterEach(() => dataplane.stop());
+  }
 
   /** Sends updates until the dataplane postpones one. */
   async function throttleApplies(): Promise<void> {
@@ -71,38 +79,50 @@ describe("the first packet of a new pod", () => {
   }
 
   it("waits for other nodes once the address is published", async () => {
+    await startUnpublishedPod();
     await host.send(dataplane, sandboxUpdate(true));
     await assertAcceptedAfter(PROMISED_MS);
   });
 
   it("waits no longer if this node's applies are throttled", async () => {
+    await startUnpublishedPod();
     await throttleApplies();
     await host.send(dataplane, sandboxUpdate(true));
     await assertAcceptedAfter(PROMISED_MS);
   });
 
   it("waits from the publication, not from an earlier update that the same apply covers", async () => {
+    await startUnpublishedPod();
     await throttleApplies();
     await host.advance(60);
     await host.send(dataplane, sandboxUpdate(true));
     await assertAcceptedAfter(PROMISED_MS);
   });
-});
 
-it("does not open a pod's interface in the apply that writes its rules, even if its address is long known", async (context) => {
-  const host = new FakeHost();
-  host.openPacketQueue = () => ({ close: () => Promise.resolve() });
-  const dataplane = host.start({ DatastoreType: "kubernetes" });
-  context.after(() => dataplane.stop());
-  const isOpen = (): boolean | undefined =>
-    host.nft.readTable("inet", "calico-hold")?.sets.get("open-interfaces")?.elements.has(VETH.name);
-  await host.send(dataplane, sandboxUpdate(true), POD, IN_SYNC);
-  await host.advance(1000);
+  it("waits from the arrival of its endpoint if the pod has no sandbox", async () => {
+    await host.send(dataplane, { msg: "SandboxesUpdate", sandboxes: [] });
+    await startPod();
+    await host.advance(1000);
+    await throttleApplies();
+    await host.send(dataplane, POD);
+    await assertAcceptedAfter(PROMISED_MS);
+  });
 
-  host.routes.putLink(VETH);
-  host.routes.putRoute({ destination: `${ADDRESS}/32`, device: VETH.index });
-  await host.settle();
-  assert.equal(isOpen(), false);
-  await host.advance(1);
-  assert.equal(isOpen(), true);
+  it("waits in full if the interface follows the endpoint, whose address may be about to change", async () => {
+    await host.send(dataplane, sandboxUpdate(true), POD);
+    await host.advance(1000);
+    await startPod();
+    await assertAcceptedAfter(PROMISED_MS);
+  });
+
+  it("is still queued during the apply that admits the pod, however late that apply is", async (context) => {
+    await startUnpublishedPod();
+    await throttleApplies();
+    await host.send(dataplane, sandboxUpdate(true));
+    context.mock.method(host.clock, "monotonicMs", () => host.clock.nowMs() + 1000);
+    await host.advance(100);
+    const openInterfaces = host.nft.readTable("inet", "calico-hold")?.sets.get("open-interfaces");
+    assert.equal(openInterfaces?.elements.has(VETH.name), false);
+    await assertAcceptedAfter(1);
+  });
 });

@@ -73,8 +73,8 @@ export class PacketHold implements Reconciler {
   readonly #flooding = new Set<number>();
   #admissions = new Map<number, Admission>();
   #discovery: PodDiscoveryResult | undefined;
-  /** Monotonic time of the latest message. Every address that is published had arrived by then. */
-  #updatedAtMs = -Infinity;
+  /** Monotonic time of the latest message, if one has arrived since the last apply. */
+  #updatedAtMs: number | undefined;
   /** Monotonic time at which the table must be rendered again, even if no pod has changed. */
   #renderAtMs = Infinity;
   /** Monotonic time as of which the table was last rendered. */
@@ -122,6 +122,7 @@ export class PacketHold implements Reconciler {
       this.#render(discovery, context);
       this.#renderedAtMs = context.nowMs;
     }
+    this.#updatedAtMs = undefined;
     if (this.#renderAtMs < Infinity) context.requeueAt(this.#renderAtMs);
   }
 
@@ -147,9 +148,10 @@ export class PacketHold implements Reconciler {
 
   #admit(discovery: PodDiscoveryResult, nowMs: number): void {
     const previous = this.#admissions;
-    // Other nodes need no more time because this apply was throttled. The wait must still outlast this apply, which
-    // writes the pod's source checks and routes.
-    const settledAtMs = Math.max(this.#updatedAtMs + SETTLE_MS, nowMs + 1);
+    // Other nodes have been applying the update while this apply was throttled, so that time counts.
+    const publishedAtMs = this.#updatedAtMs ?? nowMs;
+    // The wait must outlast this apply, which writes the pod's source checks and routes.
+    const settledAtMs = Math.max(publishedAtMs + SETTLE_MS, nowMs + 1);
     const admit = (pod: AttachedPod): Admission => {
       // Pods that predate the agent may have connections, which must not stall.
       const old =
