@@ -4,7 +4,7 @@ import type { PacketQueueOptions } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
 import type { InspectableDataplane } from "../../api/handle.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
-import { IN_SYNC, profile, workload } from "../../testing/messages.ts";
+import { IN_SYNC, ipSet, ipSetDelta, profile, workload } from "../../testing/messages.ts";
 
 /** The time that docs/reference/cni.md promises to other nodes. */
 const PROMISED_MS = 150;
@@ -110,6 +110,15 @@ describe("the first packet of a new pod", () => {
 
   it("waits in full if the interface follows the endpoint, whose address may be about to change", async () => {
     await host.send(dataplane, sandboxUpdate(true), POD);
+    await host.advance(1000);
+    await startPod();
+    await assertAcceptedAfter(PROMISED_MS);
+  });
+
+  it("waits in full if its interface appears after a change of another node's pods", async () => {
+    await host.send(dataplane, sandboxUpdate(true), POD, ipSet("peers", "IP"));
+    await host.advance(1000);
+    await host.send(dataplane, ipSetDelta("peers", ["10.65.1.2"]));
     await host.advance(1000);
     await startPod();
     await assertAcceptedAfter(PROMISED_MS);

@@ -73,8 +73,8 @@ export class PacketHold implements Reconciler {
   readonly #flooding = new Set<number>();
   #admissions = new Map<number, Admission>();
   #discovery: PodDiscoveryResult | undefined;
-  /** Monotonic time of the latest message, if one has arrived since the last apply. */
-  #updatedAtMs: number | undefined;
+  /** Monotonic time of the latest update of a local pod, if one has arrived since the last apply. */
+  #podUpdatedAtMs: number | undefined;
   /** Monotonic time at which the table must be rendered again, even if no pod has changed. */
   #renderAtMs = Infinity;
   /** Monotonic time as of which the table was last rendered. */
@@ -104,7 +104,9 @@ export class PacketHold implements Reconciler {
   }
 
   onUpdate(message: ToDataplane): void {
-    this.#updatedAtMs = this.#host.clock.monotonicMs();
+    // Only these messages publish a pod. Some others lead to no call of `apply`, so their time would become stale.
+    const updatesPod = message.msg === "SandboxesUpdate" || message.msg === "WorkloadEndpointUpdate";
+    if (updatesPod) this.#podUpdatedAtMs = this.#host.clock.monotonicMs();
     if (message.msg === "HostMetadataUpdate") this.#nodes.set(message.hostname, message);
     else if (message.msg === "HostMetadataRemove") this.#nodes.delete(message.hostname);
     else if (message.msg === "IPAMPoolUpdate") this.#pools.set(message.id, message.pool.cidr);
@@ -122,7 +124,7 @@ export class PacketHold implements Reconciler {
       this.#render(discovery, context);
       this.#renderedAtMs = context.nowMs;
     }
-    this.#updatedAtMs = undefined;
+    this.#podUpdatedAtMs = undefined;
     if (this.#renderAtMs < Infinity) context.requeueAt(this.#renderAtMs);
   }
 
@@ -149,7 +151,7 @@ export class PacketHold implements Reconciler {
   #admit(discovery: PodDiscoveryResult, nowMs: number): void {
     const previous = this.#admissions;
     // Other nodes have been applying the update while this apply was throttled, so that time counts.
-    const publishedAtMs = this.#updatedAtMs ?? nowMs;
+    const publishedAtMs = this.#podUpdatedAtMs ?? nowMs;
     // The wait must outlast this apply, which writes the pod's source checks and routes.
     const settledAtMs = Math.max(publishedAtMs + SETTLE_MS, nowMs + 1);
     const admit = (pod: AttachedPod): Admission => {
