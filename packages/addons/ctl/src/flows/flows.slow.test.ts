@@ -135,6 +135,14 @@ test("flows reads a record with a byte order mark, and says when a record was cu
   assert.match((await read(JSON.stringify(record).slice(0, 99))).err, /^error: .*1 incomplete line/);
 });
 
+test("flows gives a single denied attempt no duration", async () => {
+  const times = { startMs: 1000, lastMs: 1000 };
+  const denial = { ...times, state: "ongoing", perMinute: 1, policyVerdict: "deny", changes: [] } as const;
+  const record = testRecord([testFlow(WEB, DB, { decision: DENY, denial })]);
+  const { out } = await run("", JSON.stringify(record));
+  assert.match(out, /^shop\/web +shop\/db +80\/TCP +deny +1 +shop\/db, no rule$/m);
+});
+
 test("flows shows a denial's start, rate, state and cause, and warns of a lost record", async () => {
   const changes = [{ kind: "policy", message: "P was updated" } as const];
   const denial = {

@@ -97,10 +97,13 @@ function verdictText(connection: Connection): string {
   return remarks.length === 0 ? verdict : `${verdict} (${remarks.join(", ")})`;
 }
 
-function denialState({ state, policyVerdict, startMs, lastMs }: FlowDenial): string {
+function denialState({ state, policyVerdict, startMs, lastMs }: FlowDenial): string | undefined {
   if (state === "idle") return "idle";
   if (policyVerdict === "allow") return "now allowed";
-  return `for ${ageText(lastMs - startMs)}`;
+  const durationMs = lastMs - startMs;
+  // "for 0s" would read like a denial that has ended.
+  if (durationMs < 1000) return undefined;
+  return `for ${ageText(durationMs)}`;
 }
 
 /** Returns the flow whose staged decision would change the connection's verdict, if there is one. */
