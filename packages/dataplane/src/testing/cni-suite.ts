@@ -24,6 +24,15 @@ export const BASE: readonly ToDataplane[] = [
   profile("from-2", [rule("allow", { src_net: ["10.65.0.2/32", "fd65::2/128"] })], ALLOW),
 ];
 
+/** Removes the pod CIDRs from the Node of {@link BASE}. */
+export const NODE_WITHOUT_CIDRS: ToDataplane = {
+  msg: "HostMetadataUpdate",
+  hostname: "node",
+  ipv4_addr: "192.168.7.1/24",
+  ipv6_addr: "",
+  asnumber: "",
+};
+
 /**
  * Returns a workload endpoint update for the pod whose addresses end in the number `host`. The interface named in the
  * update does not exist on the node.

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import type { ToDataplane } from "@bulrush/proto";
 import { CniLab, SKIP_WITHOUT_CNI } from "./cni-lab.ts";
-import { assertPaths, BASE, cniPod, startCniDataplane } from "./cni-suite.ts";
+import { assertPaths, BASE, cniPod, NODE_WITHOUT_CIDRS, startCniDataplane } from "./cni-suite.ts";
 import type { KernelDataplane } from "./kernel-dataplane.ts";
 import type { DatagramSocket } from "./kernel-lab.ts";
 
@@ -12,13 +12,6 @@ const OUTSIDE_V6 = "fd07::2";
 const RECEIVE_TIMEOUT_MS = 30_000;
 const NO_POLICY: ToDataplane = { msg: "UnknownPodsUpdate", areAllowed: true };
 const FIRST_POLICY: ToDataplane = { msg: "UnknownPodsUpdate", areAllowed: false };
-const NODE_WITHOUT_CIDRS: ToDataplane = {
-  msg: "HostMetadataUpdate",
-  hostname: "node",
-  ipv4_addr: "192.168.7.1/24",
-  ipv6_addr: "",
-  asnumber: "",
-};
 
 /** Registers the behavior of unknown pods in a cluster without policy. The tests share one node and run in order. */
 export function noPolicySuite(plugin: "ptp" | "bridge"): void {

@@ -5,7 +5,14 @@ import type { HostMetadataUpdate, MatchedSandbox, ToDataplane } from "@bulrush/p
 import { waitFor } from "@bulrush/testkit";
 import { HOLD_QUEUE } from "../features/pod-discovery/hold-table.ts";
 import { CniLab, podAddresses, SKIP_WITHOUT_CNI } from "./cni-lab.ts";
-import { assertPaths, cniPod, startCniDataplane, startCniDataplaneWith } from "./cni-suite.ts";
+import {
+  assertPaths,
+  BASE,
+  cniPod,
+  NODE_WITHOUT_CIDRS,
+  startCniDataplane,
+  startCniDataplaneWith,
+} from "./cni-suite.ts";
 import type { KernelDataplane } from "./kernel-dataplane.ts";
 import type { DatagramSocket } from "./kernel-lab.ts";
 import { workloadRemove } from "./messages.ts";
@@ -89,6 +96,19 @@ export function startingPodsSuite(plugin: "ptp" | "bridge"): void {
       await identify("open", true);
       assert.equal(await received, "first");
     });
+
+    // Without pod CIDRs, nothing tells the kernel that a new routed veth is a pod's.
+    if (plugin === "bridge")
+      void test("has its first datagram delivered on a node without pod CIDRs", async (t) => {
+        await dataplane.send(NODE_WITHOUT_CIDRS);
+        t.after(() => dataplane.send(...BASE));
+        const { identify, socket } = await startPod("unallocated", 43);
+        socket.send(OUTSIDE, 53, "first");
+        await untilHeld(1);
+        const received = server.receive();
+        await identify("open", true);
+        assert.equal(await received, "first");
+      });
 
     void test("keeps its first datagram while another pod is deleted", async () => {
       await dataplane.send(cniPod("leaving", 40, "open"));

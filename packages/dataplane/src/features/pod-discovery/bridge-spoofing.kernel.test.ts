@@ -4,7 +4,7 @@ import { must } from "@bulrush/base";
 import { addressBytes, parseAddress } from "@bulrush/ip";
 import { kernelTests, waitFor } from "@bulrush/testkit";
 import { CniLab, SKIP_WITHOUT_CNI } from "../../testing/cni-lab.ts";
-import { assertPaths, BASE, cniPod, SETTINGS, startCniDataplane } from "../../testing/cni-suite.ts";
+import { assertPaths, BASE, cniPod, NODE_WITHOUT_CIDRS, SETTINGS, startCniDataplane } from "../../testing/cni-suite.ts";
 import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { IN_SYNC, policy, policyId, rule, tier, workload, workloadRemove } from "../../testing/messages.ts";
 import { checksum, ipv4Packet } from "../../testing/raw-packets.ts";
@@ -187,6 +187,37 @@ kernelTests(import.meta.filename, () => {
       for (const address of behind)
         lab.run(`ip -n attacker addr del ${address}/${address.includes(":") ? 128 : 32} dev eth0`);
       await dataplane.send(...pods);
+    });
+
+    void test("reaches no pod before it has an endpoint on a node without pod CIDRs", async (t) => {
+      const routes = ["10.65.0.128/25 via 10.65.0.3", "fd65::8000/113 via fd65::3"];
+      const isProgrammed = (): boolean => lab.run("nft list set ip6 calico cali-pod-subnets").includes("elements");
+      t.after(async () => {
+        for (const route of routes) lab.run(`ip route del ${route}`);
+        await dataplane.send(...BASE, ...pods);
+        await waitFor("the subnets are withdrawn", () => !isProgrammed());
+      });
+      await dataplane.send(NODE_WITHOUT_CIDRS);
+      assert.deepEqual(delivered("unknown", attacks(5)), []);
+
+      await dataplane.send(cniPod("victim", 4, "open"));
+      for (const route of routes) lab.run(`ip route add ${route}`);
+      await waitFor("the subnets are seen", isProgrammed);
+      const frames: ReturnType<typeof attacks> = {
+        "IPv4 behind a router": [udp4("10.65.0.200", "10.65.0.4")],
+        "IPv6 behind a router": [ipv6("fd65::8001", "fd65::4", "11", UDP)],
+        "an unused IPv4 address": [udp4("10.65.0.5", "10.65.0.4")],
+        "an unused IPv6 address": [ipv6("fd65::5", "fd65::4", "11", UDP)],
+      };
+      assert.deepEqual(delivered("attacker", frames), ["IPv4 behind a router", "IPv6 behind a router"]);
+      assert.deepEqual(delivered("unknown", frames), []);
+
+      // The IP hooks would take an unused address on a shared bridge for another machine's.
+      lab.run("ip link add vxlan8 master cni0 type vxlan id 8 dstport 4790");
+      t.after(() => lab.run("ip link del vxlan8"));
+      const isDedicated = (): boolean => lab.run("nft list set ip calico cali-pod-interfaces").includes("cni0");
+      await waitFor("the bridge counts as shared", () => !isDedicated());
+      assert.deepEqual(delivered("unknown", frames), []);
     });
 
     void test("cannot forge a source that its subnet encloses on a kernel without fib", async (t) => {

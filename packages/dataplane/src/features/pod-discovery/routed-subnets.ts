@@ -1,6 +1,6 @@
-import { areWithin, formatCidr, parseCidr, subtractCidrs } from "@bulrush/ip";
+import { areWithin } from "@bulrush/ip";
 import type { Route } from "@bulrush/netlink";
-import { withoutOverlaps } from "../policy/render/without-overlaps.ts";
+import { withoutCidrs, withoutOverlaps } from "../policy/render/without-overlaps.ts";
 
 /** Unspecified, link-local, multicast and broadcast addresses, which are behind no router. */
 const UNROUTABLE = ["0.0.0.0/8", "224.0.0.0/3", "::/128", "fe00::/7"];
@@ -23,12 +23,9 @@ export function subnetsBehind(
 ): string[] {
   const own = routes.filter(({ via = "" }) => addresses.includes(via));
   const subnets = own.flatMap((route) => {
-    const cidr = parseCidr(route.destination);
-    if (cidr === undefined) return [];
     const preferred = routes.filter((other) => !own.includes(other) && mayOverride(other, route));
     const excluded = [...UNROUTABLE, ...podCidrs, ...preferred.map(({ destination }) => destination)];
-    const holes = excluded.flatMap((text) => parseCidr(text) ?? []);
-    return subtractCidrs(cidr, holes).map(formatCidr);
+    return withoutCidrs([route.destination], excluded);
   });
   return withoutOverlaps(subnets);
 }

@@ -15,7 +15,7 @@ import {
 } from "../render/bridge-chains.ts";
 import { addressKey, setElements } from "../render/statements.ts";
 import type { Topology } from "../render/topology.ts";
-import { createCidrTest, withoutOverlaps } from "../render/without-overlaps.ts";
+import { createCidrTest, withoutCidrs, withoutOverlaps } from "../render/without-overlaps.ts";
 import { POD_SETS } from "../render/workload-match.ts";
 import { decidesEveryPacket } from "../unconditional-rule.ts";
 import { Listeners } from "../../../kernel/listeners.ts";
@@ -169,10 +169,6 @@ export class PodNetworkManager implements Manager {
       table.replaceSet(POD_SETS.bridges, "ifname", false, network.bridges);
       table.replaceSet(POD_SETS.foreign, "ifname", false, network.foreign);
     }
-    for (const family of [4, 6] as const) {
-      const cidrs = this.#tables.has(family) ? setElements(network.cidrs, family) : [];
-      this.bridgeTable.replaceSet(PORT_SETS.cidrs[family], addressKey(family), true, cidrs);
-    }
     this.bridgeTable.replaceSet(PORT_SETS.pods, "ifname", false, network.podPorts);
     this.bridgeTable.replaceSet(PORT_SETS.others, "ifname", false, network.otherPorts);
     this.bridgeTable.replaceSet(PORT_SETS.foreign, "ifname", false, network.foreign);
@@ -190,6 +186,22 @@ export class PodNetworkManager implements Manager {
     const pods = this.#endpoints.bridged();
     this.#updateSharedChains(pods.length + this.#network.bridges.length > 0);
     if (this.#updatePorts(pods)) this.#updatePortIndex(pods);
+    this.#updateUnknownSources();
+  }
+
+  /** Updates the sources that the port of an unknown pod may use, because the IP hooks hold or drop their packets. */
+  #updateUnknownSources(): void {
+    const { allocation, bridges, bridgeSubnets, cidrs, interfaces } = this.#network;
+    // Without pod CIDRs, `cidrs` lacks a new pod's address. The IP hooks still catch it if its bridge has only pods.
+    const carryOnlyPods = bridges.every((name) => interfaces.includes(name));
+    const onLink = allocation.length === 0 && carryOnlyPods ? bridgeSubnets : [];
+    // The IP hooks would judge an address behind a pod by that pod's policy.
+    const unrouted = withoutCidrs(onLink, this.subnets);
+    const sources = withoutOverlaps([...cidrs, ...unrouted]);
+    for (const family of [4, 6] as const) {
+      const elements = this.#tables.has(family) ? setElements(sources, family) : [];
+      this.bridgeTable.replaceSet(PORT_SETS.cidrs[family], addressKey(family), true, elements);
+    }
   }
 
   #updateSharedChains(isNeeded: boolean): void {
