@@ -193,6 +193,7 @@ export class PodNetworkManager implements Manager {
   #updateUnknownSources(): void {
     const { allocation, bridges, bridgeSubnets, cidrs, interfaces } = this.#network;
     // Without pod CIDRs, `cidrs` lacks a new pod's address. The IP hooks still catch it if its bridge has only pods.
+    // All bridges share the set, so each of them must qualify.
     const carryOnlyPods = bridges.every((name) => interfaces.includes(name));
     const onLink = allocation.length === 0 && carryOnlyPods ? bridgeSubnets : [];
     // The IP hooks would judge an address behind a pod by that pod's policy.

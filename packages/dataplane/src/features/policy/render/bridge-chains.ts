@@ -65,7 +65,7 @@ export const PORT_SETS = {
   foreign: "cali-foreign-ports",
   /** Ports of unknown pods that sent more packets than can be held. */
   flooding: "cali-flooding-ports",
-  /** The local pod addresses of each IP family that the IP hooks filter. */
+  /** The sources of each IP family that the port of an unknown pod may use. The IP hooks filter all of them. */
   cidrs: { 4: "cali-pod-cidrs-v4", 6: "cali-pod-cidrs-v6" },
 } as const;
 
