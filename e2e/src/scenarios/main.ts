@@ -1,4 +1,5 @@
 import { parseArgs } from "node:util";
+import { buildKubeBinaries, goVersion } from "../harness/kube/binaries.ts";
 import { isInsideLab, labSignal, prepareLab, runInsideLab } from "../harness/lab/enter.ts";
 import { NETWORKS } from "../harness/real-cluster/install.ts";
 import { SCENARIOS } from "./registry.ts";
@@ -83,6 +84,8 @@ if (values.list || values.help) {
   labSignal().addEventListener("abort", () => process.exit(1));
   process.exit(await run(scenario));
 } else {
+  // Without Go, skipReason() reports the missing binaries.
+  if (scenario.needsKube === true && goVersion() !== undefined) await buildKubeBinaries();
   const skipped = skipReason(scenario);
   if (skipped === false) await scenario.prepare?.();
   if (skipped === false) process.exit(await (scenario.outsideLab === true ? run(scenario) : runFromOutside(scenario)));

@@ -8,6 +8,7 @@ import { buildBundle } from "../../harness/bundle.ts";
 import { DEBIAN_PLUGINS } from "../../harness/cni-plugins.ts";
 import { skipWithoutCpuQuota } from "../../harness/cpu-quota.ts";
 import { EARLIER, earlierBundle } from "../../harness/earlier-release.ts";
+import { buildKubeBinaries } from "../../harness/kube/binaries.ts";
 import { PID_NAMESPACE } from "../../harness/lab/enter.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { preparePostgres } from "../../harness/postgres-server.ts";
@@ -52,7 +53,7 @@ async function runAll(
   print: (row: BenchRow) => void,
 ): Promise<void> {
   const run = execa({ stderr: "inherit" });
-  await run({ cwd: REPOSITORY })`npm run --silent setup:kube`;
+  await buildKubeBinaries();
   options.progress("Building the bundles");
   const bundle = await buildBundle();
   print(await machineRow(name, options));

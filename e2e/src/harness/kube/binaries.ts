@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { accessSync, constants, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
+import { execa } from "execa";
 import { REPOSITORY } from "../paths.ts";
 
 /** Directory of the Go module that pins the versions of kube-apiserver, etcd and etcdctl. */
@@ -85,6 +86,16 @@ function findKubeBinaries(): KubeBinaries | undefined {
   const directory = kubeCacheDirectory();
   if (directory !== undefined) cachedBinaries = binariesIn(directory);
   return cachedBinaries;
+}
+
+/**
+ * Builds kube-apiserver, etcd and etcdctl unless they are cached, and prints the progress to standard error.
+ *
+ * @throws Error if Go is not installed or the build fails.
+ */
+export async function buildKubeBinaries(): Promise<void> {
+  if (findKubeBinaries() !== undefined) return;
+  await execa({ cwd: REPOSITORY, stderr: "inherit" })`npm run --silent setup:kube`;
 }
 
 /**

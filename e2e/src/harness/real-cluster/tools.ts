@@ -2,9 +2,8 @@
 import { existsSync, readdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { execa } from "execa";
-import { goEnvironment, kubeBinaries, TOOLS_DIRECTORY } from "../kube/binaries.ts";
+import { buildKubeBinaries, goEnvironment, kubeBinaries, TOOLS_DIRECTORY } from "../kube/binaries.ts";
 import { cached, progress, withLock } from "./cache.ts";
-import { REPOSITORY } from "../paths.ts";
 
 /** The oldest Kubernetes that the chart supports, and the newest whose kubelet conda-forge has. */
 const KUBERNETES_VERSIONS = { oldest: "1.30.3", newest: "1.34.3" };
@@ -187,7 +186,7 @@ export async function installClusterTools(): Promise<string[]> {
   const kubernetes = await kubernetesDirectory();
   await installSystemPrograms(SYSTEM_PROGRAMS);
   const runtime = await runtimePackages();
-  await install({ cwd: REPOSITORY, stderr: "inherit" })`npm run --silent setup:kube`;
+  await buildKubeBinaries();
   return [
     // Put the Kubernetes binaries first in PATH, because etcd's directory has a kube-apiserver of another version.
     kubernetes,
