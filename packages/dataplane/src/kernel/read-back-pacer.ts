@@ -1,20 +1,29 @@
 /**
- * Milliseconds of idle time required per millisecond spent rereading kernel state. This limits reading to about 5% of
- * the time.
+ * Milliseconds of idle time required per millisecond of CPU time spent rereading kernel state. This limits reading to
+ * about 5% of a core.
  */
 const IDLE_RATIO = 20;
 const MIN_PAUSE_MS = 100;
 /**
- * How long the dataplane may spend rereading kernel state before rate limiting starts. This allowance lets it promptly
- * repair several external changes in a row.
+ * The CPU time that the dataplane may spend rereading kernel state before rate limiting starts. This allowance lets it
+ * promptly repair several external changes in a row.
  */
 const ALLOWANCE_MS = 2_000;
 
+/** A completed read of kernel state. */
+export interface ReadBack {
+  /** The CPU time that the read used: the difference of two `CpuClock.cpuMs()` readings. */
+  readonly cpuMs: number;
+  /** The monotonic time at which the read ended. */
+  readonly endMs: number;
+}
+
 /**
  * Rate-limits the reads of kernel state that external changes trigger. After an initial burst, the delay is
- * proportional to the time spent reading, so a process that keeps changing the tables cannot monopolize the dataplane.
+ * proportional to the CPU time spent reading, so a process that keeps changing the tables cannot monopolize the
+ * dataplane. Elapsed time would be the wrong measure: on a busy node, most of it is spent waiting for a CPU.
  *
- * Invariant: `#debtMs` is the read time that idle time had not yet offset at `#lastEndMs`, and is never negative. Times
+ * Invariant: `#debtMs` is the CPU time that idle time had not yet offset at `#lastEndMs`, and is never negative. Times
  * are monotonic milliseconds.
  */
 export class ReadBackPacer {
@@ -35,10 +44,9 @@ export class ReadBackPacer {
     return Math.max(0, readyAtMs - nowMs);
   }
 
-  /** Records a completed read of kernel state. */
-  record(startMs: number, endMs: number): void {
-    const paidMs = (startMs - this.#lastEndMs) / this.#idleRatio;
-    this.#debtMs = Math.max(0, this.#debtMs - paidMs) + (endMs - startMs);
+  record({ cpuMs, endMs }: ReadBack): void {
+    const idleMs = Math.max(0, endMs - this.#lastEndMs - cpuMs);
+    this.#debtMs = Math.max(0, this.#debtMs - idleMs / this.#idleRatio) + cpuMs;
     this.#lastEndMs = endMs;
   }
 }

@@ -64,6 +64,22 @@ describe("drift caused by another process", () => {
     assert.match(repair?.items[0]?.detail ?? "", /^\d+ rules missing$/);
   });
 
+  it("is repaired promptly by a starved agent, whose reads take seconds but little CPU time", async (t) => {
+    let reads = 0;
+    const readTable = host.nft.readTable.bind(host.nft);
+    t.mock.method(host.nft, "readTable", (...args: Parameters<typeof readTable>) => {
+      reads++;
+      return readTable(...args);
+    });
+    t.mock.method(host.clock, "monotonicMs", () => host.clock.nowMs() + reads * 2000);
+    t.mock.method(host.clock, "cpuMs", () => reads * 20);
+    for (let repairs = 1; repairs <= 10; repairs++) {
+      await host.editAndNotify(flushWorkload);
+      await host.advance(100);
+      assert.equal(host.status?.counters.drift.chain, repairs);
+    }
+  });
+
   it("is reported as one item for a deleted table, with each chain and set counted", async () => {
     const { chains, sets } = host.status?.counters ?? assert.fail();
     await host.editAndNotify((transaction) => transaction.deleteTable(CALICO));

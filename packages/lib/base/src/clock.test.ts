@@ -53,3 +53,13 @@ test("after() lets a stalled process read a waiting response before its timeout 
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
   assert.equal(await outcome.promise, "response");
 });
+
+test("cpuMs() counts work, but not the time that the thread is blocked", () => {
+  const clock = systemClock();
+  const startCpuMs = clock.cpuMs();
+  const startMs = clock.monotonicMs();
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
+  assert.ok(clock.cpuMs() - startCpuMs < (clock.monotonicMs() - startMs) / 2);
+  while (clock.monotonicMs() - startMs < 10_000 && clock.cpuMs() < startCpuMs + 10);
+  assert.ok(clock.cpuMs() >= startCpuMs + 10);
+});

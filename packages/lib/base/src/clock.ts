@@ -13,6 +13,15 @@ export interface Clock {
   after(delayMs: number, callback: () => void): CancelTimer;
 }
 
+/** A clock that also measures the cost of work. */
+export interface CpuClock extends Clock {
+  /**
+   * Returns the milliseconds of user and system CPU time that the calling thread has used. Unlike elapsed time, it
+   * does not grow while the thread waits for a CPU.
+   */
+  cpuMs(): number;
+}
+
 /** The longest delay that `setTimeout` supports, about 25 days. Node.js treats a longer delay as 1 ms. */
 const MAX_TIMER_MS: number = 2 ** 31 - 1;
 
@@ -22,7 +31,7 @@ const MAX_TIMER_MS: number = 2 ** 31 - 1;
  * A callback runs only after the event loop has polled for I/O once more. Node.js runs expired timers first, so a process
  * that was starved of CPU would otherwise time out on responses that are already waiting in its sockets.
  */
-export function systemClock(options: { keepAlive?: boolean } = {}): Clock {
+export function systemClock(options: { keepAlive?: boolean } = {}): CpuClock {
   const after: Clock["after"] = (delayMs, callback) => {
     const onExpired = (): void => {
       if (delayMs > MAX_TIMER_MS) cancel = after(delayMs - MAX_TIMER_MS, callback);
@@ -36,7 +45,12 @@ export function systemClock(options: { keepAlive?: boolean } = {}): Clock {
     let cancel: CancelTimer = () => clearTimeout(timer);
     return () => cancel();
   };
-  return { nowMs: () => Date.now(), monotonicMs: () => performance.now(), after };
+  return { nowMs: () => Date.now(), monotonicMs: () => performance.now(), cpuMs: threadCpuMs, after };
+}
+
+function threadCpuMs(): number {
+  const { system, user } = process.threadCpuUsage();
+  return (system + user) / 1000;
 }
 
 /** Resolves after `delayMs`, or rejects with the signal's reason when it aborts first. */

@@ -4,7 +4,7 @@ export { addCount, addMember, getOrInsert, removeMember, setOrDelete } from "./m
 export { assert, AssertionError, must, unreachable } from "./assert.ts";
 export { Backoff } from "./backoff.ts";
 export { BoundedQueue } from "./bounded-queue.ts";
-export { type CancelTimer, type Clock, sleep, systemClock } from "./clock.ts";
+export { type CancelTimer, type Clock, type CpuClock, sleep, systemClock } from "./clock.ts";
 export { closing } from "./closing.ts";
 export { CodedError, type CodedErrorOptions, hasCode, ignoreMissing, messageOf } from "./coded-error.ts";
 export { compareCodePoints, compareStrings } from "./compare.ts";

@@ -1,4 +1,4 @@
-import type { CancelTimer, Clock } from "@bulrush/base";
+import type { CancelTimer, CpuClock } from "@bulrush/base";
 
 interface Timer {
   readonly dueMs: number;
@@ -11,7 +11,7 @@ interface Timer {
  *
  * Invariant: no pending timer is due before `nowMs`.
  */
-export class ManualClock implements Clock {
+export class ManualClock implements CpuClock {
   /** The current time, used for both the wall clock and the monotonic clock. */
   #nowMs: number;
   #order = 0;
@@ -27,6 +27,11 @@ export class ManualClock implements Clock {
 
   monotonicMs(): number {
     return this.#nowMs;
+  }
+
+  /** Counts all time as CPU time. To simulate a starved thread, mock this method. */
+  cpuMs(): number {
+    return this.monotonicMs();
   }
 
   /** Schedules a callback, which fires only during `advance`. A negative delay is treated as 0. */

@@ -1,4 +1,4 @@
-import { putRecent } from "@bulrush/base";
+import { type Clock, putRecent } from "@bulrush/base";
 import type { StateWorkload } from "@bulrush/calc";
 import { isStaged } from "@bulrush/calc/id-text";
 import type { ToDataplane } from "@bulrush/proto";
@@ -24,7 +24,8 @@ const MAX_CHARGE_MS = 10;
 /** The messages after which any verdict may differ. */
 const POLICY_MESSAGE = /^(?:Active|IPSet|WorkloadEndpoint|HostEndpoint|HostMetadata|IPAMPool|Encapsulation)/;
 
-export interface JudgeOptions extends Pick<Host, "clock" | "config"> {
+export interface JudgeOptions extends Pick<Host, "config"> {
+  readonly clock: Clock;
   /** Returns the current policy. The result must follow later changes to the members of IP sets. */
   readonly inputs: () => FlowInputs;
   /** Returns false if the inputs lack the policies of a pod. */

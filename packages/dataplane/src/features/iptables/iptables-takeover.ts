@@ -77,11 +77,11 @@ export class IptablesTakeover implements Reconciler {
   apply({ protection }: ApplyContext): void {
     if (this.#isDue) {
       const { clock } = this.#host;
-      const startMs = clock.monotonicMs();
+      const startCpuMs = clock.cpuMs();
       this.#isDue = false;
       this.#checkLegacy();
       this.#reconcile();
-      this.#pacer.record(startMs, clock.monotonicMs());
+      this.#pacer.record({ cpuMs: clock.cpuMs() - startCpuMs, endMs: clock.monotonicMs() });
     }
     protection.problems = [...this.#nftProblems, ...(this.#legacyProblems ?? [])];
   }

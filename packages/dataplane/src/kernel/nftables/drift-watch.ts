@@ -3,7 +3,7 @@ import type { NftWatch } from "@bulrush/nftables";
 import type { DriftItem } from "../../api/drift-report.ts";
 import type { Log } from "../../api/handle.ts";
 import type { Kernel } from "../kernel.ts";
-import { ReadBackPacer } from "../read-back-pacer.ts";
+import { type ReadBack, ReadBackPacer } from "../read-back-pacer.ts";
 
 export interface DriftWatchOptions {
   readonly kernel: Pick<Kernel, "openNftWatch">;
@@ -90,9 +90,9 @@ export class DriftWatch implements Pick<NftWatch, "pause" | "resume"> {
     });
   }
 
-  /** Records when the nftables tables were reread, to rate limit further reads. Times are monotonic milliseconds. */
-  recordReadBack(startMs: number, endMs: number): void {
-    this.#pacer.record(startMs, endMs);
+  /** Records that the nftables tables were reread, to rate limit further reads. */
+  recordReadBack(readBack: ReadBack): void {
+    this.#pacer.record(readBack);
   }
 
   recordRepair(items: readonly DriftItem[]): void {

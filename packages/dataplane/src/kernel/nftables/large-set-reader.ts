@@ -1,11 +1,11 @@
-import type { Clock } from "@bulrush/base";
+import type { CpuClock } from "@bulrush/base";
 import type { NftConnection, TableReadback } from "@bulrush/nftables";
 import { type DesiredSet, LARGE_SET_ELEMENTS } from "./desired-set.ts";
 import type { DesiredTable } from "./desired-table.ts";
 
 /** One step of a drift check ends with the set that brings it to this number of elements. */
 const ELEMENTS_PER_STEP = 32_768;
-/** Milliseconds between steps per millisecond that a step takes. */
+/** Milliseconds between steps per millisecond of CPU time that a step uses. */
 const IDLE_RATIO = 2;
 
 /** The kernel's elements of the large sets that were found to differ from the desired ones. */
@@ -17,11 +17,11 @@ export type DifferingSets = ReadonlyMap<DesiredSet, ReadonlySet<string>>;
  */
 export class LargeSetReader {
   readonly #nft: NftConnection;
-  readonly #clock: Clock;
+  readonly #clock: CpuClock;
   readonly #unchecked = new Map<DesiredSet, DesiredTable>();
   #idleUntilMs = 0;
 
-  constructor(nft: NftConnection, clock: Clock) {
+  constructor(nft: NftConnection, clock: CpuClock) {
     this.#nft = nft;
     this.#clock = clock;
   }
@@ -46,11 +46,11 @@ export class LargeSetReader {
    * set cannot be read; the check then continues with the next one.
    */
   step(): DifferingSets {
-    const startMs = this.#clock.monotonicMs();
-    if (startMs < (this.nextStepAtMs ?? Infinity)) return new Map();
+    if (this.#clock.monotonicMs() < (this.nextStepAtMs ?? Infinity)) return new Map();
+    const startCpuMs = this.#clock.cpuMs();
     const differing = this.#read(this.#dequeue());
-    const endMs = this.#clock.monotonicMs();
-    this.#idleUntilMs = endMs + (endMs - startMs) * IDLE_RATIO;
+    const cpuMs = this.#clock.cpuMs() - startCpuMs;
+    this.#idleUntilMs = this.#clock.monotonicMs() + cpuMs * IDLE_RATIO;
     return differing;
   }
 

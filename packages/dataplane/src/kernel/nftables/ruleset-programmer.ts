@@ -1,4 +1,4 @@
-import { type Clock, CodedError, messageOf, sleep } from "@bulrush/base";
+import { CodedError, type CpuClock, messageOf, sleep } from "@bulrush/base";
 import {
   NFT_ERROR_CODES,
   type NftConnection,
@@ -65,7 +65,7 @@ type Disposal = "empty" | "delete";
 
 export interface ProgrammerOptions {
   readonly nft: NftConnection;
-  readonly clock: Clock;
+  readonly clock: CpuClock;
   readonly tables: readonly DesiredTable[];
   readonly counters: DataplaneCounters;
   /** Aborts the backoff between nftables write attempts. `apply()` then throws the signal's reason. */
@@ -314,7 +314,7 @@ export class RulesetProgrammer {
 
   #planFromKernel(differing: DifferingSets = this.#largeSets.readAll(this.#tables)): Transaction {
     const { clock, nft, watch } = this.#options;
-    const startMs = clock.monotonicMs();
+    const startCpuMs = clock.cpuMs();
     const transaction = new Transaction();
     for (const table of this.#tables) {
       const actual = readWithoutLargeSets(nft, table, differing);
@@ -329,7 +329,7 @@ export class RulesetProgrammer {
       transaction.append(planSync(desired, actual));
     }
     this.#planStandbyCleanup(transaction);
-    watch?.recordReadBack(startMs, clock.monotonicMs());
+    watch?.recordReadBack({ cpuMs: clock.cpuMs() - startCpuMs, endMs: clock.monotonicMs() });
     return transaction;
   }
 
