@@ -50,15 +50,12 @@ spec:
     - expression: >-
         {{ include "bulrush.admission.unchanged" (list "spec" "'taints'") | indent 8 | trim }} &&
         (variables.taintsAfter == variables.taintsBefore || variables.taintsAfter ==
-        variables.taintsBefore.filter(taint, taint.key != '{{ include "bulrush.startupTaint.key" . }}'))
+        variables.taintsBefore.filter(taint, !(taint.key in {{ include "bulrush.startupTaint.keys" . | fromYamlArray | toJson }})))
       message: An agent may change the spec of its Node only by removing the startup taint
       reason: Forbidden
 {{- end }}
 {{- /* This permission is not in the agent's own role, which the cleanup pods reuse after Helm has deleted the policy. */}}
-{{- if (.Values.startupTaint).enabled }}
-{{- if not .Values.admissionPolicies.enabled }}
-  {{- fail "startupTaint.enabled requires admissionPolicies.enabled=true, or every agent could change every Node" }}
-{{- end }}
+{{- if include "bulrush.startupTaint.enabled" . }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
