@@ -28,14 +28,9 @@ advise:
 {{ if and (eq .Values.certs.from "cert-manager") (not .Values.webhook.caBundle) (not .Values.manager.webhookCaBundle) }}true{{ end }}
 {{- end }}
 
-{{/* Non-empty if cluster-scoped policies are refused while Typha cannot validate them. */}}
+{{/* Non-empty if cluster-scoped policies are refused while Typha cannot validate them. Null means the default. */}}
 {{- define "bulrush.webhook.failsClosed" -}}
-{{- $failClosed := .Values.webhook.failClosed }}
-{{- if kindIs "invalid" $failClosed }}
-  {{- /* The hardened values that an upgrade reuses can lack this value. */}}
-  {{- $failClosed = include "bulrush.isHardened" . }}
-{{- end }}
-{{- if $failClosed }}true{{ end }}
+{{ if ne (toString .Values.webhook.failClosed) "false" }}true{{ end }}
 {{- end }}
 
 {{/* A webhook's clientConfig. Arguments: root, the first segment of the path, the clients by that segment. */}}

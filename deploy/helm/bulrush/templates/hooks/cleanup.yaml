@@ -25,6 +25,16 @@ DaemonSet hooks and would leave one behind if interrupted.
 - apiGroups: [""]
   resources: [nodes]
   verbs: [get]
+# Removes the status, which would say that the policies are still enforced.
+- apiGroups: [networking.k8s.io]
+  resources: [networkpolicies]
+  verbs: [list, patch]
+- apiGroups: [policy.networking.k8s.io]
+  resources: [clusternetworkpolicies, adminnetworkpolicies, baselineadminnetworkpolicies]
+  verbs: [list]
+- apiGroups: [policy.networking.k8s.io]
+  resources: [clusternetworkpolicies/status, adminnetworkpolicies/status, baselineadminnetworkpolicies/status]
+  verbs: [patch]
 {{- end }}
 {{- if .Values.cleanupOnUninstall -}}
 {{ include "bulrush.rbac" (dict "root" . "name" "bulrush-cleanup" "hook" "post-delete"
