@@ -929,7 +929,6 @@ metadata:
     app.kubernetes.io/version: "0.3.0"
   annotations:
     bulrush.io/storage: ephemeral
-    bulrush.io/claim-owner: hook
 spec:
   replicas: 1
   revisionHistoryLimit: 2

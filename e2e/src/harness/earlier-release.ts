@@ -5,7 +5,7 @@ import { REPOSITORY } from "./paths.ts";
 import { cached } from "./real-cluster/cache.ts";
 
 /** The release for upgrades and comparisons. After each release, set it to that release's commit and version. */
-export const EARLIER = { commit: "bb8c7e79105e5ba62c0ffe95f3a15239f65db640", version: "0.2.0" };
+export const EARLIER = { commit: "bb2439aaa020b7d3f2b8083bd23690bf456a15d2", version: "0.3.0" };
 
 const run = execa({ timeout: 20 * 60_000, stdin: "ignore" });
 

@@ -169,10 +169,10 @@ async function checkWaitAndFlows(operator: Operator): Promise<void> {
 }
 
 async function checkNodeCommands(operator: Operator): Promise<void> {
-  assert.match(await operator.run("counters", "--node", "node-1"), /no-guests/);
-  assert.match(await operator.run("drift", "--node", "node-1"), /No drift/);
-  assert.match(await operator.run("endpoints", "default/web", "--node", "node-1"), /no-guests/);
-  const elsewhere = await operator.try("endpoints", "default/web", "--node", "node-2");
+  assert.match(await operator.run("debug", "counters", "--node", "node-1"), /no-guests/);
+  assert.match(await operator.run("debug", "drift", "--node", "node-1"), /No drift/);
+  assert.match(await operator.run("debug", "endpoints", "default/web", "--node", "node-1"), /no-guests/);
+  const elsewhere = await operator.try("debug", "endpoints", "default/web", "--node", "node-2");
   assert.deepEqual([elsewhere.code, /no endpoint "default\/web"/.test(elsewhere.err)], [1, true]);
   const flow = ["--from", "203.0.113.7", "--to", "default/web", "--port", "8080"];
   assert.match(await operator.run("explain", "--node", "node-1", ...flow), /no-guests/);

@@ -26,7 +26,7 @@ export const versionSkew: Scenario = {
   async run({ seed, progress }) {
     const store = Promise.withResolvers<KubernetesStore>();
     const openStore = (): Promise<KubernetesStore> => {
-      store.resolve(KubernetesStore.start({ hasSelfSignedCa: true }));
+      store.resolve(KubernetesStore.start());
       return store.promise;
     };
     const cluster = await LabCluster.create({ workDir: WORK_DIR, manifestDir: join(WORK_DIR, "manifests"), openStore });

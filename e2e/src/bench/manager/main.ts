@@ -72,7 +72,7 @@ const typha = new Program(process.execPath, {
   logFile: join(tempDirectory(), "typha.log"),
 });
 // The API server holds no workload. It only has the keys of the agents' tokens, and authorizes each replay.
-await using kube = await KubeServer.start({ hasSelfSignedCa: true });
+await using kube = await KubeServer.start();
 const typhaPort = await waitFor("Typha listens", () => Number(must(typha.log()[0], "its port")["port"]), {
   ...typha.whileRunning,
   timeoutMs: START_TIMEOUT_MS,

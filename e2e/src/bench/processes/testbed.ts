@@ -96,7 +96,6 @@ export class BenchTestbed {
     mountTmpfs("/var/lib");
     execFileSync("ip", ["link", "set", "lo", "up"]);
     const kube = await KubeServer.start({
-      hasSelfSignedCa: options.earlier !== undefined,
       // With PodSecurity, the API server would hold a second copy of every pod.
       extraArgs: ["--bind-address=0.0.0.0", "--disable-admission-plugins=PodSecurity"],
       // By default, etcd keeps the whole workload in its Raft log in memory, which takes 6 GB at full size.

@@ -1,7 +1,7 @@
 import { generateKeyPairSync } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { CertificateAuthority, type Identity } from "@bulrush/testkit";
+import type { CertificateAuthority, Identity } from "@bulrush/testkit";
 
 export const ADMIN_TOKEN = "admin-token";
 
@@ -15,11 +15,6 @@ export interface KubeFiles {
   readonly serviceAccountKey: string;
   readonly serviceAccountPublicKey: string;
   readonly tokens: string;
-}
-
-/** Returns the CA of a test cluster. Release 0.2.0 works only with a self-signed one. */
-export function clusterAuthority(isSelfSigned: boolean): CertificateAuthority {
-  return isSelfSigned ? new CertificateAuthority("kubernetes") : CertificateAuthority.intermediate("kubernetes");
 }
 
 export function writeKubeFiles(directory: string, ca: CertificateAuthority): KubeFiles {

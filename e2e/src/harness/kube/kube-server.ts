@@ -1,11 +1,11 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { freePorts, tempDirectory } from "@bulrush/testkit";
+import { CertificateAuthority, freePorts, tempDirectory } from "@bulrush/testkit";
 import { kubeBinaries } from "./binaries.ts";
 import { Daemon } from "./daemon.ts";
 import { type EtcdOptions, EtcdServer } from "./etcd-server.ts";
 import { KubeAdmin } from "./kube-admin.ts";
-import { ADMIN_TOKEN, clusterAuthority, type KubeFiles, writeKubeconfig, writeKubeFiles } from "./kube-files.ts";
+import { ADMIN_TOKEN, type KubeFiles, writeKubeconfig, writeKubeFiles } from "./kube-files.ts";
 
 export interface KubeOptions {
   /**
@@ -15,8 +15,6 @@ export interface KubeOptions {
   readonly uncached?: readonly string[];
   /** The path of another kube-apiserver than the newest. */
   readonly program?: string;
-  /** By default, the cluster's CA is an intermediate one, which release 0.2.0 refuses. */
-  readonly hasSelfSignedCa?: boolean;
   /** The issuer of ServiceAccount tokens. The server publishes its signing keys only for an HTTPS URL, the default. */
   readonly issuer?: string;
   readonly extraArgs?: readonly string[];
@@ -59,7 +57,7 @@ export class KubeServer {
   static async start(options: KubeOptions = {}): Promise<KubeServer> {
     const program = options.program ?? kubeBinaries()["kube-apiserver"];
     const directory = tempDirectory();
-    const files = writeKubeFiles(directory, clusterAuthority(options.hasSelfSignedCa === true));
+    const files = writeKubeFiles(directory, CertificateAuthority.intermediate("kubernetes"));
     const etcd = await EtcdServer.start(options.etcd);
     const [port = 0] = await freePorts(1);
     const url = `https://127.0.0.1:${port}`;

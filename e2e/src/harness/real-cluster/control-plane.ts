@@ -17,8 +17,6 @@ export function issueKubeconfig(controlPlane: Sandbox, user: string, ...groups: 
 export interface ControlPlaneOptions {
   /** False leaves `spec.podCIDRs` empty, as on EKS and AKS, where the CNI plugin has its own ranges. Default: true. */
   readonly hasPodCidrs?: boolean;
-  /** By default, the cluster's CA is an intermediate one, which release 0.2.0 refuses. */
-  readonly hasSelfSignedCa?: boolean;
 }
 
 async function startEtcd(sandbox: Sandbox): Promise<void> {
@@ -39,13 +37,11 @@ async function killDaemon(sandbox: Sandbox, program: string): Promise<void> {
   await sandbox.shell(`pid=$(cat ${program}.pid); kill -KILL "$pid"; tail --pid="$pid" -s 0.1 -f /dev/null`);
 }
 
-async function createCertificates(sandbox: Sandbox, hasSelfSignedCa: boolean): Promise<void> {
-  if (!hasSelfSignedCa) {
-    // kubeadm uses a CA that it finds, and otherwise creates a self-signed one.
-    const { caFile, keyFile } = CertificateAuthority.intermediate("kubernetes", 365);
-    cpSync(caFile, join(sandbox.directory, "pki/ca.crt"));
-    cpSync(keyFile, join(sandbox.directory, "pki/ca.key"));
-  }
+async function createCertificates(sandbox: Sandbox): Promise<void> {
+  // kubeadm uses a CA that it finds, and otherwise creates a self-signed one.
+  const { caFile, keyFile } = CertificateAuthority.intermediate("kubernetes", 365);
+  cpSync(caFile, join(sandbox.directory, "pki/ca.crt"));
+  cpSync(keyFile, join(sandbox.directory, "pki/ca.key"));
   // v1beta4 needs kubeadm 1.31. In v1beta3, a feature gate selects the key type.
   const [version, keyType] = IS_OLDEST_PLATFORM
     ? ["v1beta3", "featureGates: {PublicKeysECDSA: true}"]
@@ -102,14 +98,14 @@ export async function moveApiServer(sandbox: Sandbox, address: string): Promise<
 
 /** Starts etcd, the API server, the controller manager and the scheduler, and creates the bridge `br0` for nodes. */
 export async function startControlPlane(sandbox: Sandbox, options: ControlPlaneOptions): Promise<void> {
-  const { hasPodCidrs = true, hasSelfSignedCa = false } = options;
+  const { hasPodCidrs = true } = options;
   await sandbox.shell(`
     ip link add br0 address 02:00:00:00:77:01 type bridge mcast_snooping 0
     ${configureDeviceScript("br0", CONTROL_PLANE)}
     ip route add default dev br0  # kubeadm requires a default route
     echo 0 >/proc/sys/net/ipv4/ip_forward  # traffic between nodes must not depend on this host`);
   await startEtcd(sandbox);
-  await createCertificates(sandbox, hasSelfSignedCa);
+  await createCertificates(sandbox);
   await startApiServer(sandbox, CONTROL_PLANE[0]);
   const common = ["--kubeconfig=admin.conf", "--leader-elect=false", "--secure-port=0"];
   sandbox.daemon("kube-scheduler", common);

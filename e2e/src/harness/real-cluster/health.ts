@@ -44,7 +44,7 @@ export async function expectAuthentication(cluster: Cluster): Promise<void> {
     "--selector=k8s-app=calico-typha",
     "--output=jsonpath={.items[0].status.podIP}",
   );
-  const watch = `bulrushctl watch --syncer felix --once --addr ${typha}:5473`;
+  const watch = `bulrushctl debug watch --syncer felix --once --addr ${typha}:5473`;
   assert.match(await exec("daemonset/bulrush-agent", watch), /\/bulrush\/v1\/scope/);
   assert.match(await exec("daemonset/bulrush-agent", `${watch} --hostname other --timeout 10`), /hostname must be/);
 }

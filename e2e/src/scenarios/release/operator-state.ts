@@ -15,8 +15,8 @@ import { expectChangesToApply } from "./changes.ts";
 
 /** The upper bound that the operator sets before the upgrade. The chart's default is 10,000. */
 const TUNED_UPPER = 500;
-/** The chart's default lower bound in each release. The operator leaves it alone, so it follows the release. */
-const DEFAULT_LOWER = { earlier: 400, current: 1 };
+/** The chart's default lower bound, which the operator leaves alone. */
+const DEFAULT_LOWER = 1;
 
 /** Runs the earlier release's bulrushctl, which must also work with the next release. */
 async function earlierCtl({ controlPlane }: Cluster, args: string): Promise<string> {
@@ -27,15 +27,12 @@ async function earlierCtl({ controlPlane }: Cluster, args: string): Promise<stri
 /** Sets the upper bound with the earlier release's bulrushctl, on a cluster that runs that release. */
 export async function tuneLimit(cluster: Cluster): Promise<void> {
   await earlierCtl(cluster, `limits set --upper ${TUNED_UPPER}`);
-  await expectTunedLimit(cluster, "earlier");
+  await expectTunedLimit(cluster);
 }
 
-/**
- * Waits until every Typha replica has the tuned upper bound and the lower bound of the `installed` release, according to
- * the bulrushctl of each release.
- */
-export async function expectTunedLimit(cluster: Cluster, installed: keyof typeof DEFAULT_LOWER): Promise<void> {
-  const expected = { lower: DEFAULT_LOWER[installed], upper: TUNED_UPPER, tuned: ["upper"] };
+/** Waits until every Typha replica has the tuned upper bound, according to the bulrushctl of each release. */
+export async function expectTunedLimit(cluster: Cluster): Promise<void> {
+  const expected = { lower: DEFAULT_LOWER, upper: TUNED_UPPER, tuned: ["upper"] };
   const check = async (): Promise<void> => {
     const { stdout: current } = await bulrushctl(cluster, "status -o json");
     const earlier = await earlierCtl(cluster, "status -o json");

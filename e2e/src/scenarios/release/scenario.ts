@@ -62,7 +62,7 @@ async function checkRelease(
         await installRelease(cluster, network, installed);
         await action(cluster);
       },
-      { preload: false, hasSelfSignedCa: installed === earlier },
+      { preload: false },
     );
   await withInstalled(current, (cluster) => followGuide(cluster, "verify"));
   await withInstalled(earlier, async (cluster) => {

@@ -131,7 +131,7 @@ export async function upgradeAndRollBack(
     followGuide(cluster, "upgrade", { variables, flags: `--plain-http ${HELM_TIMEOUT}` }),
   );
   await expectHistory(cluster, history);
-  await expectTunedLimit(cluster, "current");
+  await expectTunedLimit(cluster);
   await followGuide(cluster, "history");
   const rollback = await replace(cluster, { from: current, to: earlier, held }, () =>
     followGuide(cluster, "roll-back", { variables, flags: HELM_TIMEOUT }),
@@ -140,6 +140,6 @@ export async function upgradeAndRollBack(
   await expectHistory(cluster, history);
   await copyVolume(cluster, "restore");
   await expectHistory(cluster, history);
-  await expectTunedLimit(cluster, "earlier");
+  await expectTunedLimit(cluster);
   return upgrade + rollback;
 }

@@ -117,7 +117,7 @@ labTests(import.meta.filename, () => {
   });
 
   test("bulrushctl endpoints lists local endpoints with their policies and programming status", async () => {
-    const report = (): HostReport => JSON.parse(ctl("endpoints", "-o", "json")) as HostReport;
+    const report = (): HostReport => JSON.parse(ctl("debug", "endpoints", "-o", "json")) as HostReport;
     const findServer = ({ endpoints }: HostReport): HostReport["endpoints"][number] | undefined =>
       endpoints.find(({ name }) => name === "world/server");
     const found = await firstMatch(
@@ -129,7 +129,7 @@ labTests(import.meta.filename, () => {
     // The flow log attributes denied flows to the default tier, so the endpoint must have an ingress policy there.
     assert.ok((server.tiers.find(({ name }) => name === "default")?.ingress.length ?? 0) > 0, JSON.stringify(server));
     assert.match(
-      ctl("endpoints", "world/server"),
+      ctl("debug", "endpoints", "world/server"),
       /^world\/server {2}.*10\.65\.1\.10\/32.* up\n {2}ingress: .*tier default/m,
     );
   });
@@ -153,7 +153,7 @@ labTests(import.meta.filename, () => {
   });
 
   test("bulrushctl drift reports a repaired table and the process that deleted it", async () => {
-    const report = (): DriftReport => JSON.parse(ctl("drift", "-o", "json")) as DriftReport;
+    const report = (): DriftReport => JSON.parse(ctl("debug", "drift", "-o", "json")) as DriftReport;
     const isSettled = ({ differences, pending, ready }: DriftReport): boolean =>
       ready && !pending && differences.length === 0;
     const findTableRepair = ({ repairs }: DriftReport): DriftReport["repairs"][number] | undefined =>
@@ -169,7 +169,7 @@ labTests(import.meta.filename, () => {
     // Accept any PID: the kernel reports the host PID, which differs from the PID inside the test's PID namespace.
     assert.match(findTableRepair(found)?.by ?? "", /^\S.* \(\d+\)$/);
     await firstMatch(
-      () => ctl("drift"),
+      () => ctl("debug", "drift"),
       (text) => text.startsWith("No drift: the kernel matches the desired state.\nRecent repairs:\n"),
     );
   });

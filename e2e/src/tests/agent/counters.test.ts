@@ -19,7 +19,7 @@ table ip calico {
 }`;
 
 function counters(...args: readonly string[]): string[] {
-  const argv = ["--conditions=bulrush-source", CTL, "counters", ...args];
+  const argv = ["--conditions=bulrush-source", CTL, "debug", "counters", ...args];
   return execFileSync(process.execPath, argv, { encoding: "utf8" }).trimEnd().split("\n");
 }
 

@@ -122,7 +122,7 @@ labTests(import.meta.filename, () => {
     test(`validate rejects ${title}, and a new agent waits for the correction`, async (t) => {
       write(...settings);
       assert.equal(ctl("validate").status, 1);
-      assert.match(ctl("render", "--hostname", "h").stderr, /An agent would not start:.*InterfacePrefix/);
+      assert.match(ctl("debug", "render", "--hostname", "h").stderr, /An agent would not start:.*InterfacePrefix/);
       boot(t, "none");
       await waitFor(async () => assert.match(await (await readiness()).text(), /NOT READY +invalid settings/));
       assert.deepEqual(ruleset().match(/^table .*/gm), ["table inet calico-startup {"]);

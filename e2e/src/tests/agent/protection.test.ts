@@ -80,7 +80,7 @@ labTests(import.meta.filename, () => {
     const text = await readiness(503);
     const problem = /ForwardingBlocked.*ip filter FORWARD.*\n?.*`(iptables-nft -A FORWARD .*)`/;
     const { stderr } = await waitFails(/Node host-a: /);
-    for (const output of [text, stderr, explain(), ctl("endpoints", ...SOCKET).stdout, log()])
+    for (const output of [text, stderr, explain(), ctl("debug", "endpoints", ...SOCKET).stdout, log()])
       assert.match(output, problem);
     assert.match(await metrics(), /^bulrush_agent_protection_problems\{kind="ForwardingBlocked"\} 1$/m);
     assert.equal((await getInside(host(), HEALTH_PORT, "/liveness")).status, 200);
@@ -146,7 +146,7 @@ labTests(import.meta.filename, () => {
       const problem = /UnprotectedPod: .*world\/detached/;
       assert.match(await readiness(503), problem);
       assert.match((await waitFails(/Node host-a: /)).stderr, problem);
-      assert.match(ctl("endpoints", ...SOCKET).stdout, /^world\/detached .* unprotected$/m);
+      assert.match(ctl("debug", "endpoints", ...SOCKET).stdout, /^world\/detached .* unprotected$/m);
       const command = ["explain", "--agent", "--from", "10.65.1.12", "--to", "10.65.1.50", "--port", "80", ...SOCKET];
       const { stdout } = ctl(...command);
       assert.partialDeepStrictEqual(JSON.parse(ctl(...command, "-o", "json").stdout), {

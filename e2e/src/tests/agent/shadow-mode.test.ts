@@ -112,7 +112,7 @@ labTests(import.meta.filename, () => {
       ],
     );
     assert.match(ctl("wait", "-f", MANIFESTS, "--admin", ADMIN_URL).stdout, /; policy can be enforced on 5 pods/);
-    const { status, stderr } = ctl("shadow", "--socket", join(WORK_DIR, "state-host-a", "agent.sock"));
+    const { status, stderr } = ctl("debug", "shadow", "--socket", join(WORK_DIR, "state-host-a", "agent.sock"));
     assert.deepEqual([status, /not in shadow mode/.test(stderr)], [2, true]);
   });
 
@@ -134,26 +134,26 @@ labTests(import.meta.filename, () => {
     assert.match((await getInside(host(), SHADOW_HEALTH_PORT, "/readiness")).text, /Shadow mode: .* enforces nothing/);
     await waitFor("metrics are served", () => getInside(host(), SHADOW_METRICS_PORT, "/metrics"));
     assert.doesNotMatch(onHost("ss -Hltn"), /:909[19] /);
-    assert.match(ctl("drift").stderr, /shadow mode/);
+    assert.match(ctl("debug", "drift").stderr, /shadow mode/);
   });
 
   test("bulrushctl shadow reports the live connections that a new policy would deny", options, async () => {
     const clients = ["friend-near", "friend-far", "stranger-near", "stranger-far"];
     for (const client of clients) assert.equal(await connect(client), true);
-    const allowed = ctl("shadow");
+    const allowed = ctl("debug", "shadow");
     assert.deepEqual([allowed.status, /^0 of \d+ connections would be denied\n$/.test(allowed.stdout)], [0, true]);
 
     writeManifest(
       join(MANIFESTS, "policy.json"),
       guardedResources().filter(({ kind }) => kind === "NetworkPolicy"),
     );
-    await waitFor("the policy arrives", () => ctl("shadow").status === 1, shadow.whileRunning);
-    const { stdout } = ctl("shadow", "-o", "wide");
+    await waitFor("the policy arrives", () => ctl("debug", "shadow").status === 1, shadow.whileRunning);
+    const { stdout } = ctl("debug", "shadow", "-o", "wide");
     const rest =
       "world/server +tcp +7001 +- +world/server ingress +NetworkPolicy world/friends-only \\(no rule allows it\\)$";
     for (const from of ["world/stranger-near", "10.65.2.12"])
       assert.match(stdout, new RegExp(`^${from} +${rest}`, "im"));
-    assert.equal((JSON.parse(ctl("shadow", "-o", "json").stdout) as { denied: unknown[] }).denied.length, 2);
+    assert.equal((JSON.parse(ctl("debug", "shadow", "-o", "json").stdout) as { denied: unknown[] }).denied.length, 2);
     const metrics = await getInside(host(), SHADOW_METRICS_PORT, "/metrics");
     assert.match(metrics.text, /^bulrush_agent_shadow_denied_connections 2$/m);
     assert.equal(await connect("stranger-near"), true);
@@ -178,8 +178,8 @@ labTests(import.meta.filename, () => {
 
   test("bulrushctl shadow exits with 2 while the agent is not in sync", options, async () => {
     await session.cluster.typha.stop("SIGKILL");
-    await waitFor("the agent notices", () => ctl("shadow").status === 2, shadow.whileRunning);
-    assert.match(ctl("shadow").stderr, /not in sync/);
+    await waitFor("the agent notices", () => ctl("debug", "shadow").status === 2, shadow.whileRunning);
+    assert.match(ctl("debug", "shadow").stderr, /not in sync/);
   });
 
   test(

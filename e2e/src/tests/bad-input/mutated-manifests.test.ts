@@ -56,7 +56,7 @@ const SILENT: ProcessIo["out"] = {
 /** Runs the resources through the calculation graph and the ruleset renderer, propagating any exception. */
 async function render(resources: readonly Resource[]): Promise<void> {
   const stdin = streamOf(JSON.stringify({ apiVersion: "v1", kind: "List", items: resources }));
-  await main(["render", "-f", "-", "--hostname", HOSTNAME], { out: SILENT, err: SILENT, stdin, env: {} });
+  await main(["debug", "render", "-f", "-", "--hostname", HOSTNAME], { out: SILENT, err: SILENT, stdin, env: {} });
 }
 
 test(`mutated fields never crash validation, conversion, encoding or rendering (seed ${SEED})`, async () => {

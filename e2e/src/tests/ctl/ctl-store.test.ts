@@ -360,7 +360,8 @@ describe("a move with get --export and apply", { skip: skipWithoutKube() }, () =
     const shop = join(REPOSITORY, "packages/addons/ctl/testdata/shop");
     assert.equal((await runCli(["apply", "-f", shop], "", from.env)).code, 0);
     await move("all", from, to);
-    const convert = async ({ env }: Store) => (await runCli(["convert", "-f", env["BULRUSH_DATASTORE_DIR"] ?? ""])).out;
+    const convert = async ({ env }: Store) =>
+      (await runCli(["debug", "convert", "-f", env["BULRUSH_DATASTORE_DIR"] ?? ""])).out;
     assert.match(await convert(from), /ipv4_nets/);
     assert.equal(await convert(to), await convert(from));
   });

@@ -126,7 +126,14 @@ describe("authentication in a cluster", { skip: skipWithoutKube() }, () => {
   test("bulrushctl debug watch presents the agent's token", async () => {
     const tokenFile = join(tempDirectory(), "token");
     writeFileSync(tokenFile, await token("bulrush-agent", "bulrush-typha"));
-    const args = ["watch", "--syncer=felix", "--once", "--hostname=elm/bulrushctl", `--addr=127.0.0.1:${first.port}`];
+    const args = [
+      "debug",
+      "watch",
+      "--syncer=felix",
+      "--once",
+      "--hostname=elm/bulrushctl",
+      `--addr=127.0.0.1:${first.port}`,
+    ];
     const env = agentTlsEnv(certificates.client);
     const { code, err } = await runCli(args, "", { ...env, FELIX_TYPHATOKENFILE: tokenFile });
     assert.equal(code, 0, err);

@@ -128,7 +128,10 @@ test("Typha serves a directory of manifests and reports its version", async (t) 
     typha.whileRunning,
   );
   assert.equal(openApi.status, 200);
-  assert.match(await ctl(["watch", "--syncer", "felix", "--once", "--addr", `127.0.0.1:${port}`]), /kns\.shop/);
+  assert.match(
+    await ctl(["debug", "watch", "--syncer", "felix", "--once", "--addr", `127.0.0.1:${port}`]),
+    /kns\.shop/,
+  );
   assert.ok(typha.logTail(100).includes(`"${VERSION}"`));
 });
 

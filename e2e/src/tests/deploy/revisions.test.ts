@@ -51,7 +51,7 @@ for (const { name: platform, apiServer, binary } of PLATFORMS)
     before(async () => {
       // Nothing here would remove a claim's finalizer.
       const extraArgs = ["--disable-admission-plugins=StorageObjectInUseProtection"];
-      kube = await KubeServer.start({ program: await apiServer(), extraArgs, hasSelfSignedCa: true });
+      kube = await KubeServer.start({ program: await apiServer(), extraArgs });
       await addNode("first");
       await addDefaultClass("standard");
     });
@@ -165,49 +165,26 @@ for (const { name: platform, apiServer, binary } of PLATFORMS)
       await assertNoDrift();
     });
 
-    /** Installs the earlier release in two revisions. Unless `owner` is "hook", the second has the claim in its manifest. */
-    async function installEarlier(owner: string): Promise<void> {
+    async function installEarlier(): Promise<void> {
       await kubectl("delete", "pvc", "--all");
-      const args = [
-        "upgrade",
-        "--install",
-        "bulrush",
-        await chartOf(EARLIER.commit),
-        QUICK,
-        "--set=skipPreflight=true",
-      ];
-      const earlierCtl = join(await earlierBundle(), "bin/bulrushctl");
-      await withHooks(kube, run(binary, ...args), earlierCtl);
-      if (owner !== "hook") {
-        const annotations = { "meta.helm.sh/release-name": "bulrush", "meta.helm.sh/release-namespace": namespace };
-        await kube.admin.patch(CLAIM, {
-          metadata: { annotations, labels: { "app.kubernetes.io/managed-by": "Helm" } },
-        });
-        await kubectl("annotate", "--overwrite", "deployment/bulrush-manager", `bulrush.io/claim-owner=${owner}`);
-      }
-      await run(binary, ...args, "--no-hooks");
-      const manifest = parseObjects(await run(binary, "get", "manifest", "bulrush"));
-      const hasClaim = manifest.some(({ kind }) => kind === CLAIM.kind);
-      assert.equal(hasClaim, owner !== "hook");
+      const args = ["install", "bulrush", await chartOf(EARLIER.commit), QUICK, "--set=skipPreflight=true"];
+      await withHooks(kube, run(binary, ...args), join(await earlierBundle(), "bin/bulrushctl"));
     }
 
-    // Only a release without server-side apply can own the claim.
-    const isHelm3 = binary === helm3Binary;
-    for (const owner of isHelm3 ? ["hook", "release", "release-without-class"] : ["hook"])
-      test(`an upgrade from ${EARLIER.version} and its rollback keep a volume whose owner is "${owner}"`, async (t) => {
-        t.after(() => run(binary, "uninstall", "bulrush", "--no-hooks", "--ignore-not-found"));
-        await installEarlier(owner);
-        const uid = await claimUid();
-        assert.ok(uid);
-        await deploy("--reuse-values");
-        await deploy("--no-hooks");
-        await run(binary, "rollback", "bulrush", "2", "--no-hooks");
-        assert.equal(await claimUid(), uid);
-      });
+    test(`an upgrade from ${EARLIER.version} and its rollback keep the volume`, async (t) => {
+      t.after(() => run(binary, "uninstall", "bulrush", "--no-hooks", "--ignore-not-found"));
+      await installEarlier();
+      const uid = await claimUid();
+      assert.ok(uid);
+      await deploy("--reuse-values");
+      await deploy("--no-hooks");
+      await run(binary, "rollback", "bulrush", "1", "--no-hooks");
+      assert.equal(await claimUid(), uid);
+    });
 
     test("an upgrade replaces a deleted claim once it is gone", async (t) => {
       t.after(() => run(binary, "uninstall", "bulrush", "--no-hooks", "--ignore-not-found"));
-      await installEarlier(isHelm3 ? "release" : "hook");
+      await installEarlier();
       await kube.admin.patch(CLAIM, { metadata: { finalizers: ["example.com/in-use"] } });
       await kubectl("delete", "pvc/bulrush-manager", "--wait=false");
       const objects = await render([QUICK, "--set=manager.storage.type=volume"]);

@@ -122,7 +122,7 @@ function defineTests(): void {
       const limits = await runCli(["limits", "--admin", `http://127.0.0.1:${firstPorts.admin}`, "-o", "json"]);
       assert.equal((JSON.parse(limits.out) as { readonly limit: number }).limit, 4, limits.err);
       const watched = await runCli(
-        ["watch", "--syncer", "bgp", "--once", "--addr", `${FABRIC_ADDRESS}:${firstPorts.sync}`],
+        ["debug", "watch", "--syncer", "bgp", "--once", "--addr", `${FABRIC_ADDRESS}:${firstPorts.sync}`],
         "",
         felix,
       );

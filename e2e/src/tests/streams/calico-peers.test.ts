@@ -77,7 +77,10 @@ labTests(import.meta.filename, () => {
       const diagnosis = /127\.0\.0\.1:5473 is Calico's Typha/;
       const env = clientEnv(bulrushTls);
       await logs(start("bulrush-agent", { ...env, FELIX_TYPHAADDR: CALICO, FELIX_STATEDIR: "none" }), diagnosis);
-      assert.match(await ctl(env, "watch", "--syncer=felix", "--addr", CALICO, "--once", "--timeout", "5"), diagnosis);
+      assert.match(
+        await ctl(env, "debug", "watch", "--syncer=felix", "--addr", CALICO, "--once", "--timeout", "5"),
+        diagnosis,
+      );
       calico.assertRunning();
 
       const typha = start("bulrush-typha", {

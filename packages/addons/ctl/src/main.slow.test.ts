@@ -19,10 +19,10 @@ test("the executable lists at most 22 commands when run without arguments", asyn
   assert.ok(listedIn(out).length <= 22, out);
 });
 
-test("debug lists the inspection commands, which also run under their own names", async () => {
+test("debug lists the inspection commands, which run only under it", async () => {
   for (const argv of [["debug"], ["debug", "--help"], ["help", "debug"]])
     assert.deepEqual(listedIn((await runCli(argv)).out), namesIn("debug"));
-  for (const prefix of [[], ["debug"], ["--context", "x", "debug", "-o", "text"]])
+  for (const prefix of [["debug"], ["--context", "x", "debug", "-o", "text"]])
     assert.deepEqual(await runCli([...prefix, "selector", "format", "a=='b'"]), {
       code: 0,
       out: 'a == "b"\n',
@@ -30,6 +30,15 @@ test("debug lists the inspection commands, which also run under their own names"
     });
   assert.match((await runCli(["help", "debug", "calc"])).out, /^Usage: bulrushctl debug calc /);
   for (const name of ["status", "clac"]) assert.equal((await runCli(["debug", name])).code, 2);
+});
+
+test("a debug command without its parent names it, except in an agent's pod, where the previous release runs it", async () => {
+  const argv = ["selector", "format", "a=='b'"];
+  const { code, err } = await runCli(argv);
+  assert.equal(code, 2);
+  assert.match(err, /bulrushctl debug selector\?\nTry bulrushctl debug selector --help/);
+  const inPod = await runCli(argv, "", { FELIX_FELIXHOSTNAME: "a", KUBERNETES_SERVICE_HOST: "192.0.2.1" });
+  assert.equal(inPod.out, 'a == "b"\n');
 });
 
 test("completion offers only the commands that the help lists", async () => {
@@ -140,8 +149,11 @@ test("an invalid command line exits with 2 and prints a hint", async () => {
   const rows: readonly [argv: string[], err: RegExp][] = [
     [["explian"], /error: unknown command 'explian'\n\(Did you mean explain\?\)\nTry bulrushctl --help/],
     [["validate"], /error: required option '-f, --file <PATH>' not specified\nTry bulrushctl validate --help/],
-    [["convert", "-f", "x", "-o", "xml"], /error: Unknown output format "xml"; supported formats: ndjson, json, yaml/],
-    [["calc", "--hostname", "h"], /error: -f PATH or --stream is required/],
+    [
+      ["debug", "convert", "-f", "x", "-o", "xml"],
+      /error: Unknown output format "xml"; supported formats: ndjson, json, yaml/,
+    ],
+    [["debug", "calc", "--hostname", "h"], /error: -f PATH or --stream is required/],
   ];
   for (const [argv, err] of rows) {
     const result = await runCli(argv);

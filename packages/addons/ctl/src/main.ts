@@ -17,12 +17,12 @@ export async function main(argv: readonly string[], processIo: ProcessIo): Promi
   let failureCode = 1;
   let failure: string | undefined;
   try {
-    const invocation = await parseCommandLine(argv, COMMANDS);
+    const invocation = await parseCommandLine(withDebugOnNode(argv, io.env), COMMANDS);
     let code = 0;
     if ("help" in invocation) {
       await io.out.write(invocation.help);
     } else {
-      const { name, command, args } = invocation;
+      const { path, command, args } = invocation;
       failureCode = command.failureCode ?? 1;
       const commandIo: CommandIo = {
         ...io,
@@ -32,7 +32,7 @@ export async function main(argv: readonly string[], processIo: ProcessIo): Promi
       };
       code =
         command.nodeArguments !== undefined && args.has("node")
-          ? await (await import("./cluster/run-on-node.ts")).runOnNode(name, command, args, commandIo)
+          ? await (await import("./cluster/run-on-node.ts")).runOnNode(path, command, args, commandIo)
           : await command.run(args, commandIo);
       if (code === 0 && failure !== undefined) throw inputError(failure);
     }
@@ -61,7 +61,22 @@ function discardOnceClosed(output: Output): Output {
   };
 }
 
+/**
+ * For `--node` and `diagnostics`, bulrushctl 0.3 runs a debug command in the agent's pod by its bare name. It must work
+ * with the agents of the next release.
+ */
+function withDebugOnNode(argv: readonly string[], env: CommandIo["env"]): readonly string[] {
+  const isAgentPod = env["FELIX_FELIXHOSTNAME"] !== undefined && env["KUBERNETES_SERVICE_HOST"] !== undefined;
+  return isAgentPod && isDebugCommand(argv[0]) ? ["debug", ...argv] : argv;
+}
+
+function isDebugCommand(word: string | undefined): boolean {
+  return COMMANDS.some(({ name, menu }) => name === word && menu === "debug");
+}
+
 function helpHint(argv: readonly string[]): string {
   const isKnown = (word: string): boolean => word === "debug" || COMMANDS.some(({ name }) => name === word);
-  return [PROGRAM, ...splitCommand(argv).path.filter(isKnown), "--help"].join(" ");
+  const path = splitCommand(argv).path.filter(isKnown);
+  const parent = isDebugCommand(path[0]) ? ["debug"] : [];
+  return [PROGRAM, ...parent, ...path, "--help"].join(" ");
 }

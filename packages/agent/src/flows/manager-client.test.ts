@@ -78,7 +78,7 @@ test("an upload carries the manager's token only to a server with Typha's identi
   });
 });
 
-test("an agent uploads to a manager with its own CA or with Typha's certificate, and to no other server", async (t) => {
+test("an agent uploads only to a server with the manager's name, or with Typha's if it knows no other", async (t) => {
   const [typhaCa, managerCa, otherCa] = [
     new CertificateAuthority(),
     new CertificateAuthority(),
@@ -86,17 +86,18 @@ test("an agent uploads to a manager with its own CA or with Typha's certificate,
   ];
   const client = typhaCa.issue({ commonName: "agent" });
   const env = {
-    FELIX_MANAGERCN: "manager",
     FELIX_MANAGERCAFILE: managerCa.issue({ commonName: "any" }).caFile,
     FELIX_TYPHACAFILE: client.caFile,
     FELIX_TYPHACERTFILE: client.certFile,
     FELIX_TYPHAKEYFILE: client.keyFile,
     FELIX_TYPHACN: "typha",
   };
-  for (const [authority, commonName, outcome] of [
+  for (const [authority, commonName, outcome, managerCn = "manager"] of [
     [managerCa, "manager", /^stored/],
     [typhaCa, "manager", /^stored/],
-    [typhaCa, "typha", /^stored/],
+    [typhaCa, "typha", /^retry: .*identity mismatch/],
+    [typhaCa, "typha", /^stored/, ""],
+    [typhaCa, "agent", /^retry: .*identity mismatch/, ""],
     [typhaCa, "agent", /^retry: .*identity mismatch/],
     [managerCa, "manager2", /^retry: .*identity mismatch/],
     [otherCa, "manager", /^retry: .*ManagerCAFile/],
@@ -107,7 +108,7 @@ test("an agent uploads to a manager with its own CA or with Typha's certificate,
     await once(server.listen(0, "127.0.0.1"), "listening");
     t.after(() => server.close());
     const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-    assert.match(await upload({ ...env, FELIX_MANAGERADDR: address }), outcome);
+    assert.match(await upload({ ...env, FELIX_MANAGERADDR: address, FELIX_MANAGERCN: managerCn }), outcome);
   }
 });
 

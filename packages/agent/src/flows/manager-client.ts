@@ -135,19 +135,12 @@ export class ManagerClient {
     return startDiscovery();
   }
 
-  /** Accepts the manager's identity, and also Typha's, which the chart of release 0.2.0 can give to the manager. */
+  /** Without `ManagerCN`, the manager must have Typha's identity, as when one host runs both with one certificate. */
   #tlsOptions(material: TLSMaterial): ConnectionOptions {
     const { ManagerCN } = this.#options.config;
-    const asTypha = tlsOptions(material);
-    if (ManagerCN === "") return asTypha;
-    const asManager = tlsOptions({ ...material, serverCN: ManagerCN });
-    return {
-      ...asManager,
-      checkServerIdentity(host, certificate) {
-        const isTypha = asTypha.checkServerIdentity?.(host, certificate) === undefined;
-        return isTypha ? undefined : asManager.checkServerIdentity?.(host, certificate);
-      },
-    };
+    if (ManagerCN === "") return tlsOptions(material);
+    const { ca, cert, key } = material;
+    return tlsOptions({ ca, cert, key, serverCN: ManagerCN });
   }
 
   /** Node.js reuses no connection for a request with its own identity check, so the options belong to the agent. */

@@ -1,6 +1,6 @@
-{{/* Non-empty unless manager.enabled is false. The values that an upgrade reuses can lack it. */}}
+{{/* Non-empty unless manager.enabled is false. */}}
 {{- define "bulrush.manager.enabled" -}}
-{{ if ne (toString .Values.manager.enabled) "false" }}true{{ end }}
+{{ if .Values.manager.enabled }}true{{ end }}
 {{- end }}
 
 {{/*
@@ -23,26 +23,10 @@ the record. It resolves to ephemeral in "helm template", which cannot see the cl
 {{- end }}
 {{- end }}
 
-{{/*
-What manages the claim. Its class and size cannot be rolled back, so that is normally "hook".
-
-A revision of 0.2.0 can have the claim in its manifest, and then records "release" or "release-without-class". Helm 3 can
-roll back to such a revision only from one that has the claim too, and that states its class only if the target does.
-The release therefore keeps the recorded owner until the claim is deleted.
-*/}}
-{{- define "bulrush.manager.claimOwner" -}}
-{{- $deployment := lookup "apps/v1" "Deployment" .Release.Namespace "bulrush-manager" }}
-{{- $claim := lookup "v1" "PersistentVolumeClaim" .Release.Namespace "bulrush-manager" }}
-{{- if dig "metadata" "annotations" "meta.helm.sh/release-name" "" $claim }}
-  {{- dig "metadata" "annotations" "bulrush.io/claim-owner" "hook" $deployment }}
-{{- else }}hook
-{{- end }}
-{{- end }}
-
 {{/* The options of "bulrushctl initialize" for the claim, as a YAML list. Arguments: root, "create" or "update". */}}
 {{- define "bulrush.manager.claimArgs" -}}
 {{- $root := first . }}
-{{- if and (eq (include "bulrush.manager.storage" $root) "volume") (eq (include "bulrush.manager.claimOwner" $root) "hook") }}
+{{- if eq (include "bulrush.manager.storage" $root) "volume" }}
 - --claim={{ last . }}
 {{- with $root.Values.manager.storage.className }}
 - --storage-class={{ . }}

@@ -11,7 +11,6 @@ metadata:
   {{- include "bulrush.metadata" (list . "bulrush-manager") | nindent 2 }}
   annotations:
     bulrush.io/storage: {{ $storage }}
-    bulrush.io/claim-owner: {{ include "bulrush.manager.claimOwner" . }}
 spec:
   replicas: {{ $manager.replicas }}
   revisionHistoryLimit: 2

@@ -42,7 +42,7 @@ const REPORT = {
 describe("drift", () => {
   it("prints differences, read errors and recent repairs", async () => {
     await startFakeAgent({ "/api/v1/drift": JSON.stringify(REPORT) });
-    const { code, out } = await runCli(["drift", "--socket", SOCKET]);
+    const { code, out } = await runCli(["debug", "drift", "--socket", SOCKET]);
     assert.equal(code, 0);
     assert.match(out, /^Failed to read kernel state: nf_tables: Read failed$/m);
     assert.match(out, /^route +10\.65\.0\.2\/32 +missing +dev calia$/m);
@@ -56,18 +56,18 @@ describe("drift", () => {
     await startFakeAgent({
       "/api/v1/drift": JSON.stringify({ ...REPORT, differences: [], problems: [], repairs: [] }),
     });
-    const { out } = await runCli(["drift", "--socket", SOCKET]);
+    const { out } = await runCli(["debug", "drift", "--socket", SOCKET]);
     assert.equal(out, "No drift: the kernel matches the desired state.\nNo recent repairs.\n");
   });
 
   it("prints the agent's report unchanged with -o json", async () => {
     await startFakeAgent({ "/api/v1/drift": JSON.stringify(REPORT) });
-    const { out } = await runCli(["drift", "--socket", SOCKET, "-o", "json"]);
+    const { out } = await runCli(["debug", "drift", "--socket", SOCKET, "-o", "json"]);
     assert.deepEqual(JSON.parse(out), REPORT);
   });
 
   it("names the socket when no agent is listening", async () => {
-    const { code, err } = await runCli(["drift", "--socket", join(directory, "none.sock")]);
+    const { code, err } = await runCli(["debug", "drift", "--socket", join(directory, "none.sock")]);
     assert.equal(code, 1);
     assert.match(err, /Failed to query the agent at .*none\.sock: .*ENOENT.*No agent is listening/);
   });
@@ -81,7 +81,7 @@ describe("endpoints", () => {
     const body = { phase: "in-sync", reason: "In sync", problems: [], notices, endpoints: [] };
     await startFakeAgent({ "/api/v1/endpoints": JSON.stringify(body) });
     const lines = async (...names: string[]): Promise<unknown> =>
-      (await runCli(["endpoints", ...names, "--socket", SOCKET])).out.match(/^\w+: Pod [^.]*/gm);
+      (await runCli(["debug", "endpoints", ...names, "--socket", SOCKET])).out.match(/^\w+: Pod [^.]*/gm);
     assert.deepEqual(await lines(), [
       "BlockedPod: Pod a",
       "BlockedPod: Pod b",
@@ -124,7 +124,7 @@ describe("endpoints", () => {
 
   it("prints the policies and status of each endpoint", async () => {
     await startFakeAgent({ "/api/v1/endpoints": JSON.stringify(report) });
-    const { code, out } = await runCli(["endpoints", "--socket", SOCKET]);
+    const { code, out } = await runCli(["debug", "endpoints", "--socket", SOCKET]);
     assert.equal(code, 0);
     assert.deepEqual(out.split("\n"), [
       "in-sync: all is written",
@@ -142,14 +142,14 @@ describe("endpoints", () => {
 
   it("filters by name and reports the agent's sync state for an unknown endpoint", async () => {
     await startFakeAgent({ "/api/v1/endpoints": JSON.stringify(report) });
-    const named = await runCli(["endpoints", "shop/db", "--socket", SOCKET, "-o", "json"]);
+    const named = await runCli(["debug", "endpoints", "shop/db", "--socket", SOCKET, "-o", "json"]);
     assert.deepEqual(JSON.parse(named.out), { ...report, endpoints: [pod] });
     for (const args of [["db"], []])
       assert.equal(
-        (await runCli(["endpoints", ...args, "-n", "shop", "--socket", SOCKET, "-o", "json"])).out,
+        (await runCli(["debug", "endpoints", ...args, "-n", "shop", "--socket", SOCKET, "-o", "json"])).out,
         named.out,
       );
-    const none = await runCli(["endpoints", "shop/web", "--socket", SOCKET]);
+    const none = await runCli(["debug", "endpoints", "shop/web", "--socket", SOCKET]);
     assert.deepEqual([none.code, none.out], [1, ""]);
     assert.match(none.err, /no endpoint "shop\/web" \(agent is in-sync: all is written\)/);
   });

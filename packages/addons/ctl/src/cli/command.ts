@@ -9,10 +9,7 @@ export interface CommandEntry {
   readonly summary: string;
   /** The heading under which the help lists the command. */
   readonly group: string;
-  /**
-   * The help that lists the command: that of `bulrushctl`, that of `bulrushctl debug`, or none. Every command also
-   * runs as `bulrushctl NAME`.
-   */
+  /** The parent of the command: `bulrushctl`, `bulrushctl debug`, or `bulrushctl` without a line in its help. */
   readonly menu: "main" | "debug" | "hidden";
   readonly load: () => Promise<Command>;
 }

@@ -16,7 +16,7 @@ Exit codes:
 
 /** The result of parsing: a command to run, or text to print (help, the version or completions). */
 type Invocation =
-  | { readonly name: string; readonly command: Command; readonly args: Arguments }
+  | { readonly path: readonly string[]; readonly command: Command; readonly args: Arguments }
   | { readonly help: string };
 
 /** Parses a command line without the program name. Throws CTL_USAGE for an unknown command or an invalid option. */
@@ -27,14 +27,16 @@ export async function parseCommandLine(
   // The completion scripts call `bulrushctl complete -- WORD...`.
   if (words[0] === "complete" && words[1] === "--") return { help: await suggest(words.slice(2), entries) };
   const { path, rest } = splitCommand(words);
-  const isDebug = path.includes("debug");
   const names = path.filter((name) => name !== "help");
+  const [first] = names;
+  if (entries.some(({ name, menu }) => name === first && menu === "debug"))
+    throw usageError(`unknown command '${first}'. Did you mean ${PROGRAM} debug ${first}?`);
   const wantsHelp = path.includes("help") || words.every((word) => word === "debug");
   // Commander would answer --help even for an unknown command, instead of reporting it.
   const isKnown = names.every((name) => name === "debug" || entries.some((entry) => entry.name === name));
   const argv = isKnown ? [...names, ...(wantsHelp ? ["--help"] : rest)] : names;
   let help = "";
-  let selected: { readonly name: string; readonly command: Command; readonly parser: Parser } | undefined;
+  let selected: { readonly command: Command; readonly parser: Parser } | undefined;
   const program = new Parser(PROGRAM)
     .usage("COMMAND [OPTIONS]")
     .description("Validate, explain and manage Calico and Kubernetes network policy, and inspect a Bulrush fleet.")
@@ -50,13 +52,13 @@ export async function parseCommandLine(
   for (const spec of KUBECONFIG_OPTIONS) program.addOption(toOption(spec));
   const debug = new Parser("debug").copyInheritedSettings(program).usage("COMMAND [OPTIONS]").helpCommand(false);
   for (const { name, summary, group, menu, load } of entries) {
-    const parent = menu === "debug" && isDebug ? debug : program;
-    const hidden = parent === program && menu !== "main";
+    const parent = menu === "debug" ? debug : program;
+    const hidden = menu === "hidden";
     const parser = parent.command(name, { hidden }).summary(summary).helpGroup(`${group}:`);
     if (name !== names.at(-1)) continue;
     const command = await load();
     describe(parser, command, menu === "debug" ? `${PROGRAM} debug` : PROGRAM).action(() => {
-      selected = { name, command, parser };
+      selected = { command, parser };
     });
   }
   program.addCommand(debug.description(DEBUG_SUMMARY).helpGroup("Other:"));
@@ -68,14 +70,14 @@ export async function parseCommandLine(
     if (error.code !== "commander.help") throw usageError(error.message.replace(/^error: /, ""));
   }
   if (selected === undefined) throw usageError("Specify a command");
-  const { name, command, parser } = selected;
+  const { command, parser } = selected;
   const args = await parsedArguments(parser, optionsOf(command));
   // The shell expands `-f *.yaml` to one option and further arguments, whose files would not be read.
   if (args.positionals.length > 0 && !command.hasPositionals) {
     const advice = args.has("file") ? ". Repeat -f for each file, or name their directory" : "";
     throw usageError(`Unexpected argument "${args.positionals[0]}"${advice}`);
   }
-  return { name, command, args };
+  return { path: names, command, args };
 }
 
 /** Bulrush has one kind of dry run, which stands for both of kubectl's. */

@@ -11,13 +11,18 @@ import { checkNodeName, isRunning, podName, unreadyReason } from "./pods.ts";
 const TIMEOUT_MS = 120_000;
 
 /** Runs a parsed command in the agent pod that --node selects. Relays its output and returns its exit code. */
-export async function runOnNode(name: string, command: Command, args: Arguments, io: CommandIo): Promise<number> {
+export async function runOnNode(
+  path: readonly string[],
+  command: Command,
+  args: Arguments,
+  io: CommandIo,
+): Promise<number> {
   if (args.all("node").length > 1) throw usageError("--node can be set only once");
   const options = command.options.flatMap((option) => {
     if (option.value !== undefined) return args.all(option.name).map((value) => `--${option.name}=${value}`);
     return args.has(option.name) ? [`--${option.name}`] : [];
   });
-  const argv = [name, ...(command.nodeArguments ?? []), ...options, "--", ...args.positionals];
+  const argv = [...path, ...(command.nodeArguments ?? []), ...options, "--", ...args.positionals];
   const node = args.required("node");
   return runInAgentPod(await findInstallation(args, io), node, argv, (stream, text) =>
     (stream === "stdout" ? io.out : io.err).write(text),

@@ -12,7 +12,7 @@ const parse = (out: string): Message[] =>
     .map((line) => JSON.parse(line) as Message);
 
 test("calc prints a host's messages in dependency order", async () => {
-  const { code, out, err } = await runCli(["calc", "-f", SHOP, "--hostname", "node-2"]);
+  const { code, out, err } = await runCli(["debug", "calc", "-f", SHOP, "--hostname", "node-2"]);
   assert.deepEqual([code, err], [0, ""]);
   const messages = parse(out);
   const indexOf = (msg: string): number => messages.findIndex((message) => message.msg === msg);
@@ -26,16 +26,16 @@ test("calc prints a host's messages in dependency order", async () => {
 });
 
 test("calc --stream on the output of convert prints the same messages as calc -f", async () => {
-  const { out: kvs } = await runCli(["convert", "-f", SHOP]);
-  const direct = await runCli(["calc", "-f", SHOP, "--hostname", "node-2"]);
-  assert.deepEqual(await runCli(["calc", "--stream", "--hostname", "node-2"], kvs), direct);
+  const { out: kvs } = await runCli(["debug", "convert", "-f", SHOP]);
+  const direct = await runCli(["debug", "calc", "-f", SHOP, "--hostname", "node-2"]);
+  assert.deepEqual(await runCli(["debug", "calc", "--stream", "--hostname", "node-2"], kvs), direct);
   const reversed = kvs.trimEnd().split("\n").toReversed().join("\n");
-  const { out } = await runCli(["calc", "--stream", "--hostname", "node-2"], reversed);
+  const { out } = await runCli(["debug", "calc", "--stream", "--hostname", "node-2"], reversed);
   assert.deepEqual(out.split("\n").toSorted(), direct.out.split("\n").toSorted());
 });
 
 test("calc --stream prints the changes caused by each line after in-sync", async () => {
-  const { out: kvs } = await runCli(["convert", "-f", SHOP]);
+  const { out: kvs } = await runCli(["debug", "convert", "-f", SHOP]);
   const web = kvs.split("\n").find((line) => line.includes("shop%2fweb")) ?? "";
   const { key, value } = JSON.parse(web) as { key: string; value: { ipv4_nets: string[] } };
   const changes = [
@@ -44,7 +44,7 @@ test("calc --stream prints the changes caused by each line after in-sync", async
     { key, value: null },
   ];
   const { code, out } = await runCli(
-    ["calc", "-f", SHOP, "--stream", "--hostname", "node-2"],
+    ["debug", "calc", "-f", SHOP, "--stream", "--hostname", "node-2"],
     changes.map((change) => JSON.stringify(change)).join("\n"),
   );
   assert.equal(code, 0);
@@ -68,7 +68,7 @@ test("calc --stream accepts batches and status lines, and reports invalid lines"
     '{"key":"/calico/v1/policy/GlobalNetworkPolicy//p","value":{"tier":"default","selector":"a ==","inbound_rules":[],"outbound_rules":[]}}',
     '{"status":"in-sync"}',
   ];
-  const { code, out, err } = await runCli(["calc", "--stream", "--hostname", "h"], lines.join("\n"));
+  const { code, out, err } = await runCli(["debug", "calc", "--stream", "--hostname", "h"], lines.join("\n"));
   assert.equal(code, 1);
   assert.ok(parse(out).some(({ msg }) => msg === "InSync"));
   assert.match(err, /^line 1 of standard input: "\/calico\/v1\/future\/thing" is not a known key; skipped$/m);
@@ -77,7 +77,7 @@ test("calc --stream accepts batches and status lines, and reports invalid lines"
 });
 
 test("a streamed policy without types applies to both directions", async () => {
-  const { out: kvs } = await runCli(["convert", "-f", SHOP]);
+  const { out: kvs } = await runCli(["debug", "convert", "-f", SHOP]);
   const policy = {
     key: "/calico/v1/policy/GlobalNetworkPolicy//p",
     value: {
@@ -88,7 +88,10 @@ test("a streamed policy without types applies to both directions", async () => {
       outbound_rules: [{ action: "deny" }],
     },
   };
-  const { out } = await runCli(["calc", "--stream", "--hostname", "node-2"], `${kvs}${JSON.stringify(policy)}\n`);
+  const { out } = await runCli(
+    ["debug", "calc", "--stream", "--hostname", "node-2"],
+    `${kvs}${JSON.stringify(policy)}\n`,
+  );
   const workload = parse(out).find(({ msg }) => msg === "WorkloadEndpointUpdate") as unknown as {
     endpoint: { tiers: { ingress_policies: { name: string }[]; egress_policies: { name: string }[] }[] };
   };
@@ -98,7 +101,7 @@ test("a streamed policy without types applies to both directions", async () => {
 });
 
 test("calc rejects -f - together with --stream", async () => {
-  const { code, err } = await runCli(["calc", "-f", "-", "--stream", "--hostname", "h"]);
+  const { code, err } = await runCli(["debug", "calc", "-f", "-", "--stream", "--hostname", "h"]);
   assert.equal(code, 2);
   assert.match(err, /cannot both read standard input/);
 });

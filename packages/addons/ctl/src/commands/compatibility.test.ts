@@ -50,7 +50,7 @@ for (const [kind, spec, types] of typeCases) {
   test(`a stored ${kind} with the spec ${JSON.stringify(spec)} is valid and applies to ${types.join(" and ")}`, async () => {
     const text = list({ apiVersion: CRD, kind, metadata: { name: "p" }, spec });
     assert.equal((await runCli(["validate", "-f", "-"], text)).code, 0);
-    assert.ok((await runCli(["convert", "-f", "-"], text)).out.includes(`"types":${JSON.stringify(types)}`));
+    assert.ok((await runCli(["debug", "convert", "-f", "-"], text)).out.includes(`"types":${JSON.stringify(types)}`));
   });
 }
 

@@ -8,7 +8,7 @@ interface Kv {
 }
 
 test("convert prints one key-value pair per line, sorted by key", async () => {
-  const { code, out } = await runCli(["convert", "-f", `${TESTDATA}/shop`]);
+  const { code, out } = await runCli(["debug", "convert", "-f", `${TESTDATA}/shop`]);
   assert.equal(code, 0);
   const kvs = out
     .trimEnd()
@@ -29,7 +29,7 @@ test("convert prints one key-value pair per line, sorted by key", async () => {
 
 test("convert prints the same data as ndjson, json and yaml", async () => {
   const [ndjson, json, yaml] = await Promise.all(
-    ["ndjson", "json", "yaml"].map((format) => runCli(["convert", "-f", `${TESTDATA}/shop`, "-o", format])),
+    ["ndjson", "json", "yaml"].map((format) => runCli(["debug", "convert", "-f", `${TESTDATA}/shop`, "-o", format])),
   );
   assert.deepEqual(
     JSON.parse(json?.out ?? ""),
@@ -42,7 +42,7 @@ test("convert prints the same data as ndjson, json and yaml", async () => {
 });
 
 test("convert reports an invalid policy and prints its fail-closed fallback", async () => {
-  const { code, out, err } = await runCli(["convert", "-f", `${TESTDATA}/bad`]);
+  const { code, out, err } = await runCli(["debug", "convert", "-f", `${TESTDATA}/bad`]);
   assert.equal(code, 1);
   assert.match(err, /NetworkPolicy shop\/bad-selector/);
   assert.match(out, /"key":"\/calico\/v1\/policy\/NetworkPolicy\/shop\/bad-selector"/);
@@ -60,7 +60,7 @@ test("convert names interfaces by FELIX_INTERFACEPREFIX, as Typha does", async (
     spec: { nodeName: "n", containers: [{ name: "main" }] },
     status: { phase: "Running", podIPs: [{ ip: "10.0.0.1" }] },
   });
-  const { code, out } = await runCli(["convert", "-f", "-"], pod, { FELIX_INTERFACEPREFIX: "eni,tap,lxc" });
+  const { code, out } = await runCli(["debug", "convert", "-f", "-"], pod, { FELIX_INTERFACEPREFIX: "eni,tap,lxc" });
   assert.equal(code, 0);
   assert.ok(out.includes('"eni07f0b75eb78"'), out);
 });

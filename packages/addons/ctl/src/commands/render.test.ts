@@ -5,7 +5,7 @@ import { runCli, TESTDATA } from "../testing/run-cli.ts";
 const SHOP = `${TESTDATA}/shop`;
 
 test("render prints both tables with the host's own pods, policies and sets", async () => {
-  const { code, out, err } = await runCli(["render", "-f", SHOP, "--hostname", "node-2"]);
+  const { code, out, err } = await runCli(["debug", "render", "-f", SHOP, "--hostname", "node-2"]);
   assert.deepEqual([code, err], [0, ""]);
   assert.match(out, /^table ip calico \{$/m);
   assert.match(out, /^table ip6 calico \{$/m);
@@ -14,12 +14,12 @@ test("render prints both tables with the host's own pods, policies and sets", as
   assert.match(out, /db-only-from-web/);
   assert.match(out, /dport 5432/);
   assert.match(out, /169\.254\.169\.254/);
-  const other = await runCli(["render", "-f", SHOP, "--hostname", "node-1"]);
+  const other = await runCli(["debug", "render", "-f", SHOP, "--hostname", "node-1"]);
   assert.doesNotMatch(other.out, /db-only-from-web/);
 });
 
 test("render applies agent settings from --set", async () => {
-  const argv = ["render", "-f", SHOP, "--hostname", "node-2"];
+  const argv = ["debug", "render", "-f", SHOP, "--hostname", "node-2"];
   assert.doesNotMatch((await runCli(argv)).out, /\breject with\b/);
   assert.match((await runCli([...argv, "--set", "NftablesFilterDenyAction=REJECT"])).out, /\breject with\b/);
   const bad = await runCli([...argv, "--set", "NftablesFilterDenyAction"]);

@@ -126,10 +126,10 @@ test("validate warns about a lowercase action and exits with 0", async () => {
     err,
     /^warning: -:1: NetworkPolicy shop\/p: spec\.ingress\[0\]\.action: Treated as "Allow"; .*"allow" \[incorrect-case\]\n$/,
   );
-  const converted = await runCli(["convert", "-f", "-"], policy("allow"));
+  const converted = await runCli(["debug", "convert", "-f", "-"], policy("allow"));
   assert.equal(
     converted.out,
-    (await runCli(["convert", "-f", "-"], policy("Allow"))).out,
+    (await runCli(["debug", "convert", "-f", "-"], policy("Allow"))).out,
     "both spellings must convert alike",
   );
   const bad = await runCli(["validate", "-f", "-"], policy("permit"));

@@ -98,10 +98,10 @@ export function nodeSources(installation: Installation, node: string): Diagnosti
     path: `nodes/${node}/${command}.json`,
     async read() {
       const output = { stdout: "", stderr: "" };
-      const code = await runInAgentPod(installation, node, [command, "-o", "json"], async (stream, text) => {
+      const code = await runInAgentPod(installation, node, ["debug", command, "-o", "json"], async (stream, text) => {
         if ((output[stream] += text).length > MAX_REPORT_CHARACTERS) throw inputError("The report is too large");
       });
-      if (code !== 0) throw inputError(`bulrushctl ${command} exited with ${code}: ${output.stderr.trim()}`);
+      if (code !== 0) throw inputError(`bulrushctl debug ${command} exited with ${code}: ${output.stderr.trim()}`);
       return JSON.parse(output.stdout) as unknown;
     },
   }));

@@ -14,9 +14,7 @@ export async function printReplicas(
   format: TableFormat,
   io: CommandIo,
 ): Promise<void> {
-  // A replica of 0.2.0 has its node's name.
-  const podOf = (name: string): V1Pod | undefined =>
-    pods.find((pod) => podName(pod) === name) ?? pods.find((pod) => pod.spec?.nodeName === name && isRunning(pod));
+  const podOf = (name: string): V1Pod | undefined => pods.find((pod) => podName(pod) === name);
   const reported = typhas.map(({ name, report }) => ({ name, report, pod: podOf(name) }));
   const unreported = pods.filter((pod) => !reported.some((replica) => replica.pod === pod));
   const replicas = [...reported, ...unreported.map((pod) => ({ name: podName(pod), report: null, pod }))];

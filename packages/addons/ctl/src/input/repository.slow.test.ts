@@ -26,9 +26,9 @@ const CASES: readonly (readonly [line: string, code: number, output: RegExp, inp
   ["validate -f @missing-tier/app.yaml", 0, /the policy is still enforced/],
   [`explain -f @missing-tier/app.yaml ${FLOW}`, 0, /ingress: deny by GlobalNetworkPolicy\/absent\.stop/],
   ["validate -f @repeated-file/bad.yaml -f @repeated-file/good.yaml", 1, /^2 resources, 1 invalid/],
-  ["convert -f @repeated-file/bad.yaml -f @repeated-file/good.yaml", 1, /bad".*\n.*good"/],
-  [`calc -f ${DENY_ALL} -f @ingress-refused/app.yaml --hostname one`, 0, /deny-all/],
-  [`render -f ${DENY_ALL} -f @ingress-refused/app.yaml --hostname one`, 0, /deny-all/],
+  ["debug convert -f @repeated-file/bad.yaml -f @repeated-file/good.yaml", 1, /bad".*\n.*good"/],
+  [`debug calc -f ${DENY_ALL} -f @ingress-refused/app.yaml --hostname one`, 0, /deny-all/],
+  [`debug render -f ${DENY_ALL} -f @ingress-refused/app.yaml --hostname one`, 0, /deny-all/],
   [`diff --against ${APP} -f ${DENY_ALL}`, 1, /allow -> deny .*default\/web/],
   [`diff --against @deployments/pods.yaml -f ${DENY_ALL}`, 1, /allow -> deny .*default\/web/],
   [

@@ -39,6 +39,9 @@ for (const value of ["Enabled", "Disabled", "EnabledIPIPOnly", "EnabledNoEncapOn
       attributes: [{ secondary: { node: "a" } }],
     };
     const blocks = { ...calico("IPAMBlock", block), metadata: { name: "10-65-1-0-31" } };
-    const { err, out } = await runCli(["render", "-f", "-", "--hostname", "a"], list(POOL, mode(value), node, blocks));
+    const { err, out } = await runCli(
+      ["debug", "render", "-f", "-", "--hostname", "a"],
+      list(POOL, mode(value), node, blocks),
+    );
     assert.match(out, /oifname "tunl0" .*masquerade/, err);
   });

@@ -32,6 +32,7 @@ test("watch --once prints the snapshot of each syncer type, followed by in-sync"
   const typha = await runTypha(t, { "a.json": policyManifest("first", 1), "b.yaml": MANIFEST });
   for (const [syncer, included, excluded] of STREAMS) {
     const { code, out, err } = await runCli([
+      "debug",
       "watch",
       "--syncer",
       syncer,
@@ -54,7 +55,7 @@ test("watch --once prints the snapshot of each syncer type, followed by in-sync"
 });
 
 test("watch --once reports connection errors and fails on timeout", async () => {
-  const argv = ["watch", "--syncer", "felix", "--addr", "127.0.0.1:1", "--once", "--timeout", "4"];
+  const argv = ["debug", "watch", "--syncer", "felix", "--addr", "127.0.0.1:1", "--once", "--timeout", "4"];
   const { code, err } = await runCli(argv);
   assert.equal(code, 1);
   assert.match(err, /warning: Cannot connect to 127\.0\.0\.1:1: .*ECONNREFUSED/);
@@ -68,7 +69,7 @@ const invalidCases: readonly [argv: readonly string[], message: RegExp][] = [
 ];
 for (const [argv, message] of invalidCases) {
   test(`watch rejects ${argv.join(" ")}`, async () => {
-    const { code, err } = await runCli(["watch", ...argv]);
+    const { code, err } = await runCli(["debug", "watch", ...argv]);
     assert.equal(code, 2);
     assert.match(err, message);
   });

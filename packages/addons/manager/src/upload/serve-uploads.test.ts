@@ -109,8 +109,7 @@ test("a manager reports an unusable StateDir, records and exports once it is rep
   writeFileSync(stateDir, "");
   const env = { MANAGER_STATEDIR: stateDir, MANAGER_FLOWLOGSFILEENABLED: "true", MANAGER_FLOWLOGSFILEDIRECTORY: logs };
   const { record, uploadsListening } = startTestManager(t, { clock }, env);
-  // Agents of release 0.2.0 also use this path.
-  const url = `http://127.0.0.1:${(await uploadsListening).port}/v1/flows`;
+  const url = `http://127.0.0.1:${(await uploadsListening).port}/v2/flows`;
   const post = async (headers: Record<string, string> = { "content-type": "application/json" }) =>
     (await fetch(url, { method: "POST", headers, body: uploadOf("a") })).status;
   assert.equal(await post({ "content-type": "text/plain", origin: "https://example.com" }), 403);

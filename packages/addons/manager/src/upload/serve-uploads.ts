@@ -34,8 +34,7 @@ interface Arrival {
   done?: Promise<UploadReceipt>;
 }
 
-/** The paths are equivalent. An agent of release 0.2.0 uses the first for an upload without repeats. */
-const UPLOAD_PATHS = ["/v1/flows", "/v2/flows"];
+const UPLOAD_PATH = "/v2/flows";
 
 /** Serves the uploads, and the routes that `addRoutes` adds, which need no client certificate. */
 export function serveUploads(
@@ -109,13 +108,12 @@ export function serveUploads(
         });
       });
     });
-    for (const path of UPLOAD_PATHS)
-      scope.post(path, { bodyLimit: MAX_BODY_BYTES }, async (request, reply) => {
-        const arrival = arrivals.get(request) as Arrival;
-        arrival.done = store(String(request.body), arrival);
-        const receipt = await arrival.done;
-        return reply.code(receipt.staleRepeats.length > 0 ? 409 : 200).send(receipt);
-      });
+    scope.post(UPLOAD_PATH, { bodyLimit: MAX_BODY_BYTES }, async (request, reply) => {
+      const arrival = arrivals.get(request) as Arrival;
+      arrival.done = store(String(request.body), arrival);
+      const receipt = await arrival.done;
+      return reply.code(receipt.staleRepeats.length > 0 ? 409 : 200).send(receipt);
+    });
     // The record reports its own failures once, and not for every upload.
     scope.setErrorHandler<{ statusCode?: number; message: string }>(
       ({ statusCode = 500, message }, _request, reply) => {

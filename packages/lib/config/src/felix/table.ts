@@ -65,7 +65,7 @@ const STARTUP = settings(
     ManagerCN: {
       type: text(),
       critical: false,
-      doc: "Common name of the manager's certificate. A certificate with Typha's identity is also accepted.",
+      doc: "Common name of the manager's certificate. If unset, the manager must have Typha's identity.",
     },
     ManagerCAFile: {
       type: text("path"),
