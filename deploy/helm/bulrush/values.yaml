@@ -60,14 +60,15 @@ networking:
       limits:
         memory: 1Gi
 
-# With another CNI plugin, start no pod after a reboot until policy is enforced. Implied by networking.enabled.
+# While the cluster has a policy, start no pod on a rebooted node until the node enforces it. Off during a migration, and
+# always on with networking.enabled. See docs/reference/cni.md#cni-gate.
 cniGate:
-  enabled: false
+  enabled: true
 
-# Let each agent remove the taint startup-taint.cluster-autoscaler.kubernetes.io/bulrush from its own Node once the node
-# enforces policy. Requires admissionPolicies.enabled. See docs/how-to/startup-taint.md.
+# While the cluster has a policy, taint each new Node until it enforces policy. Off without admissionPolicies.enabled or
+# the webhook. See docs/how-to/startup-taint.md.
 startupTaint:
-  enabled: false
+  enabled: true
 
 # Run beside Calico: the agent on nodes labeled bulrush.io/agent=enabled, and in shadow mode on the others.
 # Set it with deploy/migration/values.yaml. See docs/how-to/migrate-from-calico.md.
@@ -115,9 +116,8 @@ webhook:
   token: ""
   # PEM. If set, you provide the Secrets typha-webhook-certs and typha-webhook-token.
   caBundle: ""
-  # Refuse to create or change a cluster-scoped policy while Typha cannot validate it. If null, this is on when
-  # agent.terminateDeniedConnections and admissionPolicies.mirrorPodConsent both are, as in the hardened profile.
-  failClosed: null
+  # Refuse to create or change a cluster-scoped policy while Typha cannot validate it. Deleting one always works.
+  failClosed: true
 
 crds:
   # Create missing CRDs and upgrade those that Bulrush created. Other CRDs are never changed.
@@ -277,10 +277,10 @@ agent:
   tunnelAddresses: false
   # Encrypt pod traffic between nodes. Needs IPPools, so it cannot be combined with networking.enabled.
   wireguard: false
-  # Terminate the established connections that a change of policy, labels or sets denies.
-  terminateDeniedConnections: false
-  # Block new pods until their agent knows them, even while the cluster has no enforced policy. If null, this is on when
-  # terminateDeniedConnections and admissionPolicies.mirrorPodConsent both are, as in any version of the hardened profile.
+  # End the established connections that a change of policy, labels or sets denies.
+  terminateDeniedConnections: true
+  # Block new pods until their agent knows them, and keep the CNI gate and all built-in drops, even while the cluster has
+  # no enforced policy. Null is false, except that an upgrade asks for a value instead of turning this off.
   alwaysFailClosed: null
   # Report allowed and denied flows to the manager, for the console and bulrushctl.
   flowLogs: true

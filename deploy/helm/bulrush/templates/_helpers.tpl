@@ -203,11 +203,6 @@ readinessProbe:
       {{- end }}
 {{- end }}
 
-{{/* Non-empty with the hardened profile, which is recognized by two of its values. */}}
-{{- define "bulrush.isHardened" -}}
-{{ if and .Values.agent.terminateDeniedConnections .Values.admissionPolicies.mirrorPodConsent }}true{{ end }}
-{{- end }}
-
 {{/* The TLS settings of a client of Typha that mounts the Secret node-certs. */}}
 {{- define "bulrush.clientTlsEnv" -}}
 - {name: FELIX_TYPHACAFILE, value: /etc/bulrush/tls/ca.crt}

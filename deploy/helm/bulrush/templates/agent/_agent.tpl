@@ -1,8 +1,17 @@
 {{/* The agent and the cleanup hook share these templates, so that cleanup finds everything the agent wrote. */}}
 
-{{/* Non-empty if the agent installs CNI plugins. */}}
+{{/* Non-empty if the agent installs CNI plugins. During a migration, a node can return to Calico, which never opens the gate. */}}
 {{- define "bulrush.agent.installsCni" -}}
-{{ if or (include "bulrush.networking" .) .Values.cniGate.enabled }}true{{ end }}
+{{ if or (include "bulrush.networking" .) (and .Values.cniGate.enabled (not .Values.migration.enabled)) }}true{{ end }}
+{{- end }}
+
+{{/*
+The host directory through which the agent reaches cni.binDir. A pod cannot start if its host path is missing and cannot
+be created, as /opt/cni/bin on a node with a read-only /opt. So an agent that can work without the gate mounts /opt.
+*/}}
+{{- define "bulrush.agent.cniBinMount" -}}
+{{- $isOptional := not (or (include "bulrush.networking" .) .Values.agent.alwaysFailClosed) }}
+{{- if and $isOptional (hasPrefix "/opt/" .Values.cni.binDir) }}/opt{{ else }}{{ .Values.cni.binDir }}{{ end }}
 {{- end }}
 
 {{/* The labels of the nodes that run the agent, as YAML. */}}
@@ -114,18 +123,14 @@ resources:
 {{- if not (and (include "bulrush.manager.enabled" .) .Values.agent.flowLogs) }}
 - {name: FELIX_FLOWLOGSLOCALREPORTER, value: Disabled}
 {{- end }}
-{{- $alwaysFailClosed := .Values.agent.alwaysFailClosed }}
-{{- if kindIs "invalid" $alwaysFailClosed }}
-{{- /* The hardened values that an upgrade reuses can lack this value. */}}
-{{- $alwaysFailClosed = and .Values.agent.terminateDeniedConnections .Values.admissionPolicies.mirrorPodConsent }}
-{{- end }}
-{{- if $alwaysFailClosed }}
+{{- if .Values.agent.alwaysFailClosed }}
 - {name: FELIX_ALWAYSFAILCLOSED, value: "true"}
 {{- end }}
-{{- if .Values.agent.terminateDeniedConnections }}
-- {name: FELIX_TERMINATEDENIEDCONNECTIONS, value: "true"}
+{{- /* The agent's default is true. A variable would override the field of a FelixConfiguration. */}}
+{{- if not .Values.agent.terminateDeniedConnections }}
+- {name: FELIX_TERMINATEDENIEDCONNECTIONS, value: "false"}
 {{- end }}
-{{- if (.Values.startupTaint).enabled }}
+{{- if include "bulrush.startupTaint.enabled" . }}
 - {name: FELIX_REMOVESTARTUPTAINT, value: "true"}
 {{- end }}
 - {name: FELIX_HEALTHENABLED, value: "true"}
@@ -148,7 +153,7 @@ resources:
 - {name: cni-conf, mountPath: {{ print "/host" .Values.cni.confDir | quote }}}
 - {name: cni-results, mountPath: /host/var/lib/cni/results, readOnly: true}
 {{- if include "bulrush.agent.installsCni" . }}
-- {name: cni-bin, mountPath: {{ print "/host" .Values.cni.binDir | quote }}}
+- {name: cni-bin, mountPath: {{ print "/host" (include "bulrush.agent.cniBinMount" .) | quote }}}
 {{- end }}
 - {name: tmp, mountPath: /tmp}
 {{- end }}
@@ -168,7 +173,7 @@ resources:
   hostPath: {path: {{ .Values.cni.resultDir | quote }}, type: DirectoryOrCreate}
 {{- if include "bulrush.agent.installsCni" . }}
 - name: cni-bin
-  hostPath: {path: {{ .Values.cni.binDir | quote }}, type: DirectoryOrCreate}
+  hostPath: {path: {{ include "bulrush.agent.cniBinMount" . | quote }}, type: DirectoryOrCreate}
 {{- end }}
 - name: tmp
   emptyDir: {}
