@@ -65,8 +65,8 @@ networking:
 cniGate:
   enabled: true
 
-# While the cluster has a policy, taint each new Node until it enforces policy. Off without admissionPolicies.enabled or
-# the webhook. See docs/how-to/startup-taint.md.
+# Once the cluster has a policy, keep ordinary pods off a new Node until its agent enforces. Has no effect without
+# admissionPolicies.enabled and the webhook. See docs/how-to/startup-taint.md.
 startupTaint:
   enabled: true
 

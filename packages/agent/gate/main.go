@@ -20,7 +20,8 @@ const (
 	pollInterval = 50 * time.Millisecond
 	// The error code of STATUS for a plugin that cannot serve ADD requests.
 	errNotAvailable = 50
-	closedMessage   = "Network policy is not enforced on this node yet. Check the readiness of its bulrush-agent pod."
+	closedMessage   = "Network policy is not enforced on this node yet. Check the readiness of its bulrush-agent pod. " +
+		"If Bulrush was removed, delete *-bulrush-gate.conflist from the node's CNI configuration directory."
 )
 
 type config struct {

@@ -33,6 +33,7 @@ import {
   readLocalSettings,
 } from "../config/local-settings.ts";
 import { removeFiles } from "../network/files.ts";
+import { removeGate } from "../network/gated-copy.ts";
 import { removeCniFiles } from "../network/remove-cni-files.ts";
 import { datastoreOf } from "../source/datastore-writer.ts";
 import { FLOWS_DIRECTORY, listStateFiles, MANIFESTS_DIRECTORY, readState } from "../state/state-files.ts";
@@ -143,7 +144,7 @@ export async function runCleanup(options: ProcessOptions, output: Pick<Console, 
 /**
  * Runs `bulrush-agent hand-over`: waits until Felix is ready, then removes the tables and the saved state that a
  * stopped agent left behind. Returns at once on a node that has neither. Routes and devices stay, because Felix adopts
- * them.
+ * them. The CNI gate goes as soon as the agent has stopped, because nothing would open it after a reboot.
  *
  * @returns The exit code: 0 if Felix alone enforces policy, 1 if an item could not be removed, 2 for invalid settings.
  */
@@ -157,12 +158,14 @@ export async function runHandOver(options: ProcessOptions, output: Pick<Console,
     output.error("Cannot hand over with ShadowMode=true. Use the settings of the enforcing agent.");
     return EXIT.badSettings;
   }
-  const { HealthPort, StateDir } = loaded.values;
+  const { CNIConfDir, HealthPort, StateDir } = loaded.values;
   const clock = systemClock({ keepAlive: true });
   try {
     using nft = closing(openNftConnection());
     for (let announced = ""; ; await sleep(clock, POLL_MS)) {
       const isRunning = isAgentRunning();
+      if (!isRunning && CNIConfDir !== "")
+        for (const item of await removeGate(CNIConfDir)) output.log(`Removed ${item}`);
       if (!isRunning && findHandOverTables(nft).length + (await savedFiles(StateDir)).length === 0) break;
       if (!isRunning && (await probeFelix(HealthPort)) === "ready" && !isAgentRunning()) break;
       const status = isRunning

@@ -14,6 +14,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, test } from "node:test";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import { NOT_ASSESSED } from "@bulrush/dataplane";
+import type { Update } from "@bulrush/model";
 import { HealthAggregator, silentLogger } from "@bulrush/runtime";
 import { ManualClock, tempDirectory, waitFor } from "@bulrush/testkit";
 import { nodeReport } from "../report/typha-reports.ts";
@@ -78,6 +79,22 @@ describe("CNI files", { timeout: 120_000 }, () => {
     await waitFor(() => health.summary().ready, { onRetry: () => clock.advance(1000), intervalMs: 5 });
   }
 
+  /** Checks the configurations, that `status` gets a notice, and that the agent is ready unless it always fails closed. */
+  function assertInactive(configs: string[]): void {
+    const kinds = controller?.notices().map(({ kind }) => kind);
+    assert.deepEqual([list("conf"), kinds], [configs, ["GateInactive"]]);
+    assert.equal(health.summary().ready, !config.AlwaysFailClosed);
+  }
+
+  /** Sends Typha's scope, and waits as the agent does before it acknowledges that update. */
+  async function announce(hasPolicy: boolean): Promise<void> {
+    const value = hasPolicy ? { namespaces: [] } : { namespaces: [], clusterHasNoPolicy: true };
+    controller?.onUpdates([{ key: { type: "Scope" }, value } as Update]);
+    let isDone = false;
+    void Promise.resolve(controller?.pendingWork()).then(() => (isDone = true));
+    await waitFor(() => isDone, { onRetry: () => clock.advance(100), intervalMs: 5 });
+  }
+
   const callGate = (): void => writeFileSync(join(dir, "gate.called"), "");
 
   /** Writes a result as CNI's library does, dated `seconds` from now. */
@@ -116,12 +133,12 @@ describe("CNI files", { timeout: 120_000 }, () => {
     ["an IPAM plugin", { plugins: [{ type: "flannel", ipam: { type: "dhcp" } }] }, /bin lacks the plugins dhcp\./],
     ["support for the CNI version", { cniVersion: "1.2.0" }, /cniVersion 1.2.0 is not supported/],
   ] as const)
-    test(`removes its copy and is unready while ${title} is missing`, async () => {
+    test(`removes its copy, reports that and is ready while ${title} is missing`, async () => {
       write(COPY, gatedFlannel);
       write("10-flannel.conflist", { ...FLANNEL, ...network });
       (await start(false)).onDataplane({ msg: "DataplaneInSync" });
       await reports(message);
-      assert.deepEqual([list("conf"), health.summary().ready], [["10-flannel.conflist"], false]);
+      assertInactive(["10-flannel.conflist"]);
       write("10-flannel.conflist", FLANNEL);
       await reports(/and open/);
       assert.deepEqual(active(), gatedFlannel);
@@ -145,7 +162,8 @@ describe("CNI files", { timeout: 120_000 }, () => {
     await reports(/open; used by the runtime/);
   });
 
-  test("is unready from a pod that starts without the gate until one starts with it", async () => {
+  test("with AlwaysFailClosed, is unready from a pod that starts without the gate until one starts with it", async () => {
+    config = { ...config, AlwaysFailClosed: true };
     await startOpen();
     const path = writeResult("a", FLANNEL, 60);
     await reports(/started a pod without the gate.*cni.confDir \(.*conf\)/);
@@ -174,7 +192,123 @@ describe("CNI files", { timeout: 120_000 }, () => {
     await startOpen();
     failSandbox();
     await reports(/Gate removed.*did not call the gate.*cni.binDir \(.*bin\)/);
-    assert.deepEqual([list("conf"), health.summary().ready], [["10-flannel.conflist"], false]);
+    assertInactive(["10-flannel.conflist"]);
+  });
+
+  test("removes its copy if the runtime cannot tear down an older pod", async () => {
+    writeResult("old", FLANNEL, -60);
+    writeFileSync(join(dir, "results/cni-loopback-old-lo"), "{}");
+    await startOpen();
+    rmSync(join(dir, "results/cni-loopback-old-lo"));
+    await reports(/Gate removed/);
+    assertInactive(["10-flannel.conflist"]);
+  });
+
+  test("removes its copy if the runtime cannot tear down a pod of the previous boot", async () => {
+    write(COPY, gatedFlannel);
+    writeResult("old", FLANNEL, -60);
+    await startOpen();
+    await reports(/Gate removed/);
+    assertInactive(["10-flannel.conflist"]);
+  });
+
+  test("keeps its copy after a reboot if the runtime has leaked results, or calls the gate", async () => {
+    write(COPY, gatedFlannel);
+    writeResult("leaked", FLANNEL, -60);
+    writeFileSync(join(dir, "results/cni-loopback-leaked-lo"), "{}");
+    for (const isCalled of [false, true]) {
+      if (isCalled) writeResult("old", FLANNEL, -60);
+      await startOpen();
+      if (isCalled) callGate();
+      clock.advance(120_000);
+      await settle();
+      assert.deepEqual([active(), controller?.notices()], [gatedFlannel, []]);
+    }
+  });
+
+  test("has the gate in place exactly while the cluster has a policy, before it acknowledges either", async () => {
+    const started = await start(false);
+    await reports(/first ruleset/);
+    assert.deepEqual(list("conf"), ["10-flannel.conflist"], "nothing is known about policy yet");
+    await announce(false);
+    started.onDataplane({ msg: "DataplaneInSync" });
+    await reports(/No gate is needed/);
+    assert.deepEqual([list("conf"), list("bin")], [["10-flannel.conflist"], ["flannel", "portmap"]]);
+    // More rounds than the writes that would count as a fight with another program.
+    for (let round = 0; round < 12; round++) {
+      await announce(true);
+      assert.deepEqual([active(), existsSync(config.CNIGateFile)], [gatedFlannel, true]);
+      await announce(false);
+      assert.deepEqual([list("conf"), started.notices(), health.summary().ready], [["10-flannel.conflist"], [], true]);
+    }
+  });
+
+  test("keeps a closed gate after a reboot until it learns that the last policy is gone", async () => {
+    write(COPY, gatedFlannel);
+    await start(false);
+    await reports(/first ruleset/);
+    assert.deepEqual([active(), existsSync(config.CNIGateFile)], [gatedFlannel, false]);
+    await announce(false);
+    assert.deepEqual(active(), FLANNEL);
+  });
+
+  test("with AlwaysFailClosed, has the gate in a cluster without policy", async () => {
+    config = { ...config, AlwaysFailClosed: true };
+    await start(false);
+    await announce(false);
+    assert.deepEqual(active(), gatedFlannel);
+  });
+
+  const OBSTACLES: Record<string, [() => void, RegExp, string[]]> = {
+    "the executable cannot be installed": [
+      () => mkdirSync(join(dir, "bin/.bulrush.tmp")),
+      /Cannot add the bulrush-gate plugin.*EISDIR/,
+      ["10-flannel.conflist"],
+    ],
+    "the gate cannot be opened": [
+      () => (config = { ...config, CNIGateFile: join(dir, "image/bulrush-gate/gate") }),
+      /ENOTDIR/,
+      ["10-flannel.conflist"],
+    ],
+    "the plugin directory does not exist": [
+      () => (config = { ...config, CNIBinDir: join(dir, "missing") }),
+      /missing lacks the plugins flannel, portmap/,
+      ["10-flannel.conflist"],
+    ],
+    "the runtime has another configuration directory": [
+      () => rmSync(join(dir, "conf/10-flannel.conflist")),
+      /No CNI configuration.*cni.confDir/,
+      [],
+    ],
+  };
+  for (const [title, [prepare, message, configs]] of Object.entries(OBSTACLES))
+    for (const isHardened of [false, true])
+      test(`names no gate in a configuration if ${title}, and is ${isHardened ? "unready if hardened" : "ready"}`, async () => {
+        config = { ...config, AlwaysFailClosed: isHardened };
+        prepare();
+        (await start(true)).onDataplane({ msg: "DataplaneInSync" });
+        await reports(message);
+        assertInactive(configs);
+        if (isHardened) return;
+        await announce(false);
+        assert.deepEqual([controller?.notices(), health.summary().ready], [[], true]);
+      });
+
+  test("keeps using an installed gate that it cannot upgrade", async () => {
+    writeFileSync(join(dir, "bin/bulrush-gate"), "older");
+    mkdirSync(join(dir, "bin/.bulrush.tmp"));
+    await startOpen();
+    assert.deepEqual([active(), controller?.notices()], [gatedFlannel, []]);
+  });
+
+  test("keeps a mesh's plugin after the last policy, and follows the original", async () => {
+    const mesh = { type: "istio-cni" };
+    write(COPY, { ...FLANNEL, plugins: [...gatedFlannel.plugins, mesh] });
+    await startOpen();
+    await announce(false);
+    write("10-flannel.conflist", { ...FLANNEL, name: "renamed" });
+    await waitFor(() => active().name === "renamed", { onRetry: () => clock.advance(1000), intervalMs: 5 });
+    assert.deepEqual(active().plugins, [...FLANNEL.plugins, mesh]);
   });
 
   test("keeps its copy if a sandbox fails for another reason, or an older one is removed", async () => {
@@ -190,6 +324,7 @@ describe("CNI files", { timeout: 120_000 }, () => {
 
   test("adds a closed gate before the first ruleset", async () => {
     await start(false);
+    await announce(true);
     await reports(/first ruleset/);
     assert.deepEqual([active(), existsSync(config.CNIGateFile)], [gatedFlannel, false]);
   });
@@ -227,7 +362,11 @@ describe("CNI files", { timeout: 120_000 }, () => {
     await startOpen();
     write("10-flannel.conflist", { plugins: 1 });
     await reports(/10-flannel.conflist.*plugins/);
-    assert.deepEqual([active(), health.summary().ready], [gatedFlannel, false]);
+    assert.deepEqual(active(), gatedFlannel);
+    assertInactive([COPY, "10-flannel.conflist"]);
+    rmSync(config.CNIGateFile);
+    await startOpen();
+    assert.ok(existsSync(config.CNIGateFile), "the copy holds pods after a reboot");
   });
 
   test("keeps a plugin that a service mesh appended", async () => {

@@ -1,23 +1,24 @@
 import { type FSWatcher, watch } from "node:fs";
 import { join } from "node:path";
 import { type Clock, messageOf, sleep } from "@bulrush/base";
-import { docsLink } from "@bulrush/base/docs";
 import { isBgpNode, type NodePodCidr, podNetworks } from "@bulrush/calc";
 import type { FelixConfig } from "@bulrush/config";
 import { type FromDataplane, MIN_MTU } from "@bulrush/dataplane";
 import { type NodeNetwork, publishNodeNetwork, runtimeNetworkError } from "@bulrush/datastore";
-import type { Block, NodeResource, Update } from "@bulrush/model";
+import type { Block, NodeResource, Scope, Update } from "@bulrush/model";
 import { openRouteConnection, type RouteConnection } from "@bulrush/netlink";
 import type { NodeProblem } from "@bulrush/proto";
 import type { HealthAggregator, Logger } from "@bulrush/runtime";
 import type { AgentListener } from "../agent.ts";
 import { AgentError } from "../errors.ts";
 import { datastoreOf } from "../source/datastore-writer.ts";
+import { ChainedGate } from "./chained-gate.ts";
 import { firstForeignConfig, isConfiguredFor, NETWORK_CONFIG, writeNetworkConfig } from "./cni-config.ts";
-import { modifiedAtMs, readText, removeFiles } from "./files.ts";
-import { GATE_PLUGIN, installGate, openGate } from "./gate.ts";
-import { GateMonitor, type GateUse } from "./gate-monitor.ts";
-import { placeGate, removeGate } from "./gated-copy.ts";
+import { notReady, type Readiness, readinessAfterUse, WAITING_FOR_RULES } from "./cni-readiness.ts";
+import { modifiedAtMs, readText } from "./files.ts";
+import { closeGate, GATE_PLUGIN, installGate, openGate } from "./gate.ts";
+import { GateMonitor } from "./gate-monitor.ts";
+import { removeGate } from "./gated-copy.ts";
 import { detectNodeAddress, tunnelMtu } from "./host-network.ts";
 import { installStandardPlugins } from "./standard-plugins.ts";
 
@@ -29,9 +30,6 @@ const MIN_INTERVAL_MS = 100;
 const NODE_RECHECK_MS = 60_000;
 /** Delay before warning that CNI is not ready. Shorter periods are normal while a node starts. */
 const WARN_AFTER_MS = 30_000;
-/** This many writes of the gated copy within the window mean that another program keeps undoing them. */
-const MAX_WRITES = 10;
-const WRITE_WINDOW_MS = 60_000;
 
 interface CniControllerOptions {
   /** The agent's local configuration. `CNIConfDir` must be set. */
@@ -46,40 +44,14 @@ interface CniControllerOptions {
   readonly onNotices?: () => void;
 }
 
-interface Readiness {
-  readonly ready: boolean;
-  readonly detail: string;
-  readonly notice?: NodeProblem;
-}
-
-const notReady = (detail: string): Readiness => ({ ready: false, detail });
-const WAITING_FOR_RULES = notReady("Waiting for the first ruleset");
-
-/**
- * @problem GateInactive The CNI gate is enabled, but new pods on the node do not pass it, so they are unprotected between
- * a reboot and the agent's start. With `AlwaysFailClosed`, the agent is not ready. Behind Multus, it can instead mean
- * that a pod failed before it reached the gate, and the agent then stays ready. Remedy: Follow the message, or set
- * `cniGate.enabled=false`. See docs/reference/cni.md.
- */
-function gateInactive(
-  reason: string,
-  remedy = `See ${docsLink("how-to/troubleshooting.md#cni-problems")}`,
-): NodeProblem {
-  return {
-    kind: "GateInactive",
-    subject: GATE_PLUGIN,
-    message: `After a reboot, pods start before policy is enforced: ${reason}`,
-    remedy,
-  };
-}
-
 /**
  * Maintains this node's CNI files and reports their state as the health component "CNI". The steps depend on the
  * settings, as shown below. The gate is a CNI plugin that blocks new pods until policy is programmed.
  *
  *     NetworkingEnabled  install plugins -> first ruleset -> publish addresses -> dataplane builds the tunnel, if any
  *                        -> write configuration -> open gate -> clear NetworkUnavailable
- *     CNIGateEnabled     install gate -> copy the other CNI's configuration -> first ruleset -> open gate
+ *     CNIGateEnabled     first policy -> install gate -> copy the other CNI's configuration -> first ruleset -> open gate
+ *                        -> last policy deleted -> remove the copy. See {@link ChainedGate}
  *     neither            remove the gate and the configurations that an earlier agent wrote
  *
  * Readiness then follows what the container runtime does with the configuration: see {@link GateMonitor}.
@@ -91,6 +63,7 @@ export class CniController implements AgentListener {
   readonly #stop = new AbortController();
   readonly #done: Promise<void>;
   readonly #monitor: GateMonitor;
+  readonly #chainedGate: ChainedGate;
   /**
    * This node's IPAM blocks, from which other nodes compute routes. The blocks match the Node's pod CIDRs only if
    * USE_POD_CIDR is set.
@@ -104,10 +77,12 @@ export class CniController implements AgentListener {
   #wake = new AbortController();
   #installed = false;
   #rulesApplied = false;
-  /** The state after the gate has failed. Another attempt would disturb pods again, so it needs a restart. */
-  #withdrawn: Readiness | undefined;
-  /** Monotonic times of the last {@link MAX_WRITES} writes of the gated copy. */
-  #writtenAtMs: number[] = [];
+  /** Whether the latest scope says that the cluster has no policy. Only Typha sends a scope. */
+  #isPolicyAbsent = false;
+  /** Undefined until the agent has received a scope or all keys. */
+  #hasPolicy: boolean | undefined;
+  /** Exists from a change of `#hasPolicy` to the end of the pass that follows it. */
+  #policyChange: PromiseWithResolvers<void> | undefined;
   #notice: NodeProblem | undefined;
   /** The kubelet's last report on the runtime's network. It is not read again once it has no error. */
   #runtime: { readonly error: string | undefined; readonly atMs: number } | undefined;
@@ -120,13 +95,20 @@ export class CniController implements AgentListener {
     this.#options = options;
     this.#config = options.config;
     this.#monitor = new GateMonitor(options.config, options.clock);
+    this.#chainedGate = new ChainedGate({ ...options, monitor: this.#monitor });
     const { CNIGateEnabled, NetworkingEnabled } = options.config;
     this.#done = CNIGateEnabled || NetworkingEnabled ? this.#run() : this.#disable();
   }
 
   onUpdates(updates: readonly Update[]): void {
     const { FelixHostname, NetworkingEnabled } = this.#config;
-    if (!NetworkingEnabled) return;
+    if (!NetworkingEnabled) {
+      const scope = updates.findLast(({ key }) => key.type === "Scope");
+      if (scope === undefined) return;
+      this.#isPolicyAbsent = (scope.value as Scope | undefined)?.clusterHasNoPolicy === true;
+      this.#followPolicy();
+      return;
+    }
     for (const { key, value } of updates) {
       if (key.type === "Block") {
         if ((value as Block | undefined)?.affinity === `host:${FelixHostname}`) this.#blocks.add(key.cidr);
@@ -138,6 +120,15 @@ export class CniController implements AgentListener {
     }
   }
 
+  onInSync(): void {
+    this.#followPolicy();
+  }
+
+  /** Delays the acknowledgment of the first policy until a reboot would find the gate, and of its deletion likewise. */
+  pendingWork(): Promise<void> | undefined {
+    return this.#policyChange?.promise;
+  }
+
   onSettings(config: FelixConfig): void {
     this.#config = config;
   }
@@ -145,6 +136,7 @@ export class CniController implements AgentListener {
   onDataplane(message: FromDataplane): void {
     if (message.msg !== "DataplaneInSync") return;
     this.#rulesApplied = true;
+    this.#followPolicy();
     this.#wake.abort();
   }
 
@@ -160,6 +152,15 @@ export class CniController implements AgentListener {
     this.#watcher?.close();
     this.#monitor.close();
     this.#kernel?.close();
+  }
+
+  #followPolicy(): void {
+    const { CNIGateEnabled, NetworkingEnabled } = this.#config;
+    const hasPolicy = !this.#isPolicyAbsent;
+    if (!CNIGateEnabled || NetworkingEnabled || hasPolicy === this.#hasPolicy) return;
+    this.#hasPolicy = hasPolicy;
+    this.#policyChange ??= Promise.withResolvers();
+    this.#wake.abort();
   }
 
   /**
@@ -184,9 +185,9 @@ export class CniController implements AgentListener {
       this.#wake = new AbortController();
       let intervalMs = INTERVAL_MS;
       let state: Readiness;
+      const hadPolicy = this.#hasPolicy;
       try {
-        await this.#install();
-        state = await (this.#config.NetworkingEnabled ? this.#provideNetwork() : this.#gateOtherCni());
+        state = await this.#reconcile();
         if (!state.ready) intervalMs = WAITING_INTERVAL_MS;
       } catch (error) {
         state = notReady(messageOf(error));
@@ -196,6 +197,10 @@ export class CniController implements AgentListener {
       const isNoticeChanged = state.notice?.message !== this.#notice?.message;
       this.#notice = state.notice;
       if (isNoticeChanged) this.#options.onNotices?.();
+      if (hadPolicy === this.#hasPolicy) {
+        this.#policyChange?.resolve();
+        this.#policyChange = undefined;
+      }
       const { detail, ready } = state;
       if (detail !== last.detail) {
         last = { detail, sinceMs: clock.monotonicMs(), warned: ready || state === WAITING_FOR_RULES };
@@ -209,100 +214,38 @@ export class CniController implements AgentListener {
     }
   }
 
-  async #install(): Promise<void> {
-    const { CNIBinDir, CNIConfDir, CNIPluginSourceDir, NetworkingEnabled } = this.#config;
+  async #reconcile(): Promise<Readiness> {
+    this.#watchConfigs();
+    if (!this.#config.NetworkingEnabled)
+      return this.#chainedGate.reconcile({ hasPolicy: this.#hasPolicy, rulesApplied: this.#rulesApplied });
+    await this.#install();
+    return this.#provideNetwork();
+  }
+
+  #watchConfigs(): void {
     try {
-      if (!this.#installed && !this.#options.hadRules) await this.#closeGate();
+      this.#watcher ??= watch(this.#config.CNIConfDir, () => this.#wake.abort()).on(
+        "error",
+        () => (this.#watcher = undefined),
+      );
+    } catch {
+      // The directory may not exist yet, or inotify may be exhausted. Periodic passes still find every change.
+    }
+  }
+
+  async #install(): Promise<void> {
+    const { CNIBinDir, CNIGateFile, CNIPluginSourceDir } = this.#config;
+    try {
+      if (!this.#installed && !this.#options.hadRules) await closeGate(CNIGateFile);
       if (!this.#installed || (await modifiedAtMs(join(CNIBinDir, GATE_PLUGIN))) === undefined)
         await installGate(CNIPluginSourceDir, CNIBinDir);
-      if (!this.#installed && NetworkingEnabled) await installStandardPlugins(CNIPluginSourceDir, CNIBinDir);
+      if (!this.#installed) await installStandardPlugins(CNIPluginSourceDir, CNIBinDir);
       this.#installed = true;
     } catch (cause) {
       throw new AgentError("AGENT_CNI", `Failed to install CNI plugins in ${CNIBinDir}: ${messageOf(cause)}`, {
         cause,
       });
     }
-    try {
-      this.#watcher ??= watch(CNIConfDir, () => this.#wake.abort()).on("error", () => (this.#watcher = undefined));
-    } catch {
-      // The directory may not exist yet, or inotify may be exhausted. Periodic passes still find every change.
-    }
-  }
-
-  async #gateOtherCni(): Promise<Readiness> {
-    const { CNIConfDir, CNIGateFile } = this.#config;
-    if (this.#withdrawn !== undefined) return this.#withdraw(this.#withdrawn);
-    const placement = await placeGate(this.#config, () => this.#recordWrite());
-    if (placement.state === "empty") {
-      // Some CNI plugins delete their configuration at shutdown. The agent's modified copy of that configuration stays,
-      // so that new pods still wait for policy after the next boot.
-      await this.#closeGate();
-      return notReady(
-        `No CNI configuration in ${CNIConfDir}. Install a CNI, or set cni.confDir to the runtime's directory`,
-      );
-    }
-    if (placement.state === "unusable")
-      return { ...notReady(placement.reason), notice: gateInactive(placement.reason) };
-    if (this.#isRewriteLoop()) {
-      const reason = `another program keeps changing the gate's configuration in ${CNIConfDir}`;
-      return this.#withdraw(this.#stepAside(reason, "Stop that program and restart the agent"));
-    }
-    if (placement.state === "aside") {
-      if (!this.#rulesApplied) return WAITING_FOR_RULES;
-      // Another installer may pick up the gate at any time.
-      await openGate(CNIGateFile);
-      return this.#stepAside(placement.reason, placement.remedy);
-    }
-
-    const { isDirect, original, path } = placement;
-    const use = await this.#monitor.observe(path);
-    if (use === "unreachable" && isDirect) {
-      const state = this.#readiness(`Gate removed from ${original} until the agent restarts`, use);
-      return this.#withdraw({ ...state, notice: gateInactive(state.detail) });
-    }
-    if (!this.#rulesApplied) return WAITING_FOR_RULES;
-    await openGate(CNIGateFile);
-    const gated = `Gate added to ${original} and open`;
-    if (use === "unreachable") return this.#unreachedBehindMultus(gated);
-    const state = this.#readiness(gated, use);
-    return use === "bypassed" ? { ...state, notice: gateInactive(state.detail) } : state;
-  }
-
-  /**
-   * Returns the state after a pod failed behind Multus without a call of the gate. Multus also fails in this way while
-   * its daemon or the API server is down, as after a reboot, so the gate stays and the agent is ready.
-   */
-  #unreachedBehindMultus(gated: string): Readiness {
-    const observed = "a new pod failed before Multus called the gate";
-    const remedy = `If pods still fail to start, check Multus, and that cni.binDir (${this.#config.CNIBinDir}) is its plugin directory`;
-    const message = `The CNI gate may be unable to run: ${observed}`;
-    return {
-      ready: true,
-      detail: `${gated}; ${observed}. ${remedy}`,
-      notice: { kind: "GateInactive", subject: GATE_PLUGIN, message, remedy },
-    };
-  }
-
-  /** Returns the state of a gate that yields to another installer. Only a hardened agent is unready because of it. */
-  #stepAside(reason: string, action: string): Readiness {
-    const remedy = `${action}, or set cniGate.enabled=false`;
-    const detail = `Gate is inactive: ${reason}. ${remedy}`;
-    return { ready: !this.#config.AlwaysFailClosed, detail, notice: gateInactive(reason, remedy) };
-  }
-
-  async #withdraw(state: Readiness): Promise<Readiness> {
-    this.#withdrawn = state;
-    await removeGate(this.#config.CNIConfDir);
-    return state;
-  }
-
-  #recordWrite(): void {
-    this.#writtenAtMs = [...this.#writtenAtMs, this.#options.clock.monotonicMs()].slice(-MAX_WRITES);
-  }
-
-  #isRewriteLoop(): boolean {
-    const sinceMs = this.#options.clock.monotonicMs() - WRITE_WINDOW_MS;
-    return this.#writtenAtMs.filter((atMs) => atMs >= sinceMs).length >= MAX_WRITES;
   }
 
   async #provideNetwork(): Promise<Readiness> {
@@ -321,7 +264,7 @@ export class CniController implements AgentListener {
     const networks = podNetworks(node?.status?.podCIDRs);
     // Block new pods if the CNI configuration on disk is outdated, because its pod CIDRs may now belong to another
     // node.
-    if (!(await isConfiguredFor(CNIConfDir, networks))) await this.#closeGate();
+    if (!(await isConfiguredFor(CNIConfDir, networks))) await closeGate(CNIGateFile);
     if (node === undefined) return notReady(`Node ${name} does not exist. Check that FelixHostname is the Node's name`);
     if (networks.length === 0)
       return notReady(
@@ -361,7 +304,8 @@ export class CniController implements AgentListener {
       return notReady(
         `Waiting for the runtime to load ${NETWORK_CONFIG} from ${CNIConfDir}. If this persists, check cni.confDir and cni.binDir. The kubelet reports: ${runtimeError}`,
       );
-    return this.#readiness(`Pod network ${networks.map(({ cidr }) => cidr).join(", ")}; MTU ${mtu}`, use);
+    const state = `Pod network ${networks.map(({ cidr }) => cidr).join(", ")}; MTU ${mtu}`;
+    return readinessAfterUse(this.#config, state, use);
   }
 
   /** Returns the pod MTU with VXLAN, or why pods cannot start yet. */
@@ -385,19 +329,6 @@ export class CniController implements AgentListener {
     return notReady(`The pod MTU is ${mtu}, but must be from ${min} to the node's ${max}. Correct networking.mtu`);
   }
 
-  /** Combines `state`, which describes what the agent wrote, with what the runtime did with it. */
-  #readiness(state: string, use: GateUse): Readiness {
-    const { CNIBinDir, CNIConfDir } = this.#config;
-    const remedy = `Check that cni.binDir (${CNIBinDir}) and cni.confDir (${CNIConfDir}) are the runtime's directories`;
-    const observed = {
-      idle: "no pod has started since",
-      used: "used by the runtime",
-      bypassed: `the runtime started a pod without the gate. ${remedy}`,
-      unreachable: `the runtime did not call the gate for a new pod. ${remedy}`,
-    }[use];
-    return { ready: use === "idle" || use === "used", detail: `${state}; ${observed}` };
-  }
-
   /** A runtime that has no CNI configuration starts no pods, so only the Node shows that it reads another directory. */
   async #runtimeError(): Promise<string | undefined> {
     const atMs = this.#options.clock.monotonicMs();
@@ -409,10 +340,6 @@ export class CniController implements AgentListener {
   #nodeTarget(): Parameters<typeof publishNodeNetwork>[0] {
     const { clock, config, env } = this.#options;
     return { datastore: datastoreOf(config, env), node: config.FelixHostname, clock, signal: this.#stop.signal };
-  }
-
-  async #closeGate(): Promise<void> {
-    await removeFiles([this.#config.CNIGateFile]);
   }
 
   async #publish(node: NodeResource, network: NodeNetwork): Promise<void> {

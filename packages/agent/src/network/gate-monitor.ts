@@ -9,10 +9,14 @@ import { callRecordOf } from "./gate.ts";
 
 /** Time for the runtime to finish a pod's setup with the previous configuration, or to reach the gate in a teardown. */
 const GRACE_MS = 5000;
+/** Time for the kubelet to get to the sandboxes of the previous boot. */
+const REBOOT_GRACE_MS = 60_000;
 /** Sandboxes that are watched for a teardown. Further ones are not tracked. */
 const MAX_SANDBOXES = 1024;
 /** The result of the `loopback` plugin, which containerd runs for every sandbox, independently of the pod network. */
-const LOOPBACK_RESULT = /^cni-loopback-.+-lo$/;
+const LOOPBACK_RESULT = /^cni-loopback-(.+)-lo$/;
+/** The result of a sandbox's pod network. */
+const POD_RESULT = /-([^-]+)-eth0$/;
 
 /**
  * The container runtime's use of a CNI configuration since the file was written.
@@ -20,8 +24,8 @@ const LOOPBACK_RESULT = /^cni-loopback-.+-lo$/;
  * - `idle`: nothing was observed.
  * - `used`: it called the gate.
  * - `bypassed`: it started the most recent pod with a configuration that lacks the gate.
- * - `unreachable`: it created and removed a sandbox without calling the gate, as it does if it cannot find the
- *   executable. A failure of another plugin looks different, because the teardown calls the gate first.
+ * - `unreachable`: it gave up a new sandbox, or is stuck in the teardown of an older one, without calling the gate, as
+ *   it does if it cannot find the executable. A failure of another plugin looks different, because the teardown calls the gate first.
  */
 export type GateUse = "idle" | "used" | "bypassed" | "unreachable";
 
@@ -36,6 +40,8 @@ export class GateMonitor {
   readonly #sandboxes = new Set<string>();
   /** Monotonic time at which the first of them was removed. */
   #teardownAtMs: number | undefined;
+  /** The IDs of sandboxes whose teardown may have begun, with the monotonic time by which it should have ended. */
+  readonly #teardownDeadlines = new Map<string, number>();
   /** Kept in memory, because the runtime removes a result together with its pod. */
   #lastPod: { readonly startedAtMs: number; readonly gated: boolean } | undefined;
 
@@ -58,8 +64,18 @@ export class GateMonitor {
     const calledAtMs = (await modifiedAtMs(callRecordOf(this.#config.CNIGateFile))) ?? 0;
     const called = calledAtMs >= writtenAtMs;
     if (!called && this.#clock.monotonicMs() - (this.#teardownAtMs ?? Infinity) >= GRACE_MS) return "unreachable";
+    if (called || this.#lastPod?.gated === true) this.#teardownDeadlines.clear();
+    else if (await this.#isTeardownStuck()) return "unreachable";
     if (this.#lastPod?.gated === false && this.#lastPod.startedAtMs > calledAtMs) return "bypassed";
     return called || this.#lastPod?.gated === true ? "used" : "idle";
+  }
+
+  /** Notes that the node has rebooted. The kubelet then starts a pod only after it has torn down its old sandbox. */
+  async expectTeardowns(): Promise<void> {
+    for (const name of await this.#listResults()) {
+      const id = POD_RESULT.exec(name)?.[1];
+      if (id !== undefined) this.#expectTeardown(id, REBOOT_GRACE_MS);
+    }
   }
 
   close(): void {
@@ -70,7 +86,9 @@ export class GateMonitor {
   #watch(): void {
     try {
       this.#watcher ??= watch(this.#config.CNIResultDir, (event, name) => {
-        if (name === null || !LOOPBACK_RESULT.test(name)) return;
+        const id = LOOPBACK_RESULT.exec(name ?? "")?.[1];
+        if (name === null || id === undefined) return;
+        if (event === "rename") this.#expectTeardown(id, GRACE_MS);
         if (event === "change" && this.#sandboxes.size < MAX_SANDBOXES) this.#sandboxes.add(name);
         if (event === "rename" && this.#sandboxes.delete(name)) this.#teardownAtMs ??= this.#clock.monotonicMs();
       }).on("error", () => (this.#watcher = undefined));
@@ -79,10 +97,33 @@ export class GateMonitor {
     }
   }
 
+  #expectTeardown(id: string, withinMs: number): void {
+    if (this.#teardownDeadlines.size < MAX_SANDBOXES)
+      this.#teardownDeadlines.set(id, this.#clock.monotonicMs() + withinMs);
+  }
+
+  /** containerd removes a sandbox's loopback result first, and the other one only if every plugin succeeds. */
+  async #isTeardownStuck(): Promise<boolean> {
+    const nowMs = this.#clock.monotonicMs();
+    const overdue = [...this.#teardownDeadlines].filter(([, deadlineMs]) => deadlineMs <= nowMs);
+    if (overdue.length === 0) return false;
+    const names = await this.#listResults();
+    for (const [id] of overdue) {
+      const hasPodResult = names.some((name) => name.endsWith(`-${id}-eth0`));
+      if (hasPodResult && !names.includes(`cni-loopback-${id}-lo`)) return true;
+      this.#teardownDeadlines.delete(id);
+    }
+    return false;
+  }
+
+  /** An unreadable cache is no evidence, and must not keep the gate closed. */
+  #listResults(): Promise<string[]> {
+    return readdir(this.#config.CNIResultDir).catch(() => []);
+  }
+
   async #findLastPod(afterMs: number): Promise<void> {
     const { CNIResultDir } = this.#config;
-    // An unreadable cache is no evidence, and must not keep the gate closed.
-    for (const name of await readdir(CNIResultDir).catch(() => [])) {
+    for (const name of await this.#listResults()) {
       // Skip the loopback interface and secondary networks.
       if (!name.endsWith("-eth0")) continue;
       const path = join(CNIResultDir, name);

@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { ensureFile } from "./files.ts";
+import { ensureFile, removeFiles } from "./files.ts";
 
 /**
  * The type and executable name of the CNI plugin that blocks new pods until policy is programmed. Its source is in
@@ -25,6 +25,11 @@ export async function installGate(sourceDir: string, binDir: string): Promise<vo
  */
 export async function openGate(gateFile: string): Promise<void> {
   await ensureFile(gateFile, await readFile(BOOT_ID), 0o644);
+}
+
+/** Makes the CNI gate plugin hold new pods. */
+export async function closeGate(gateFile: string): Promise<void> {
+  await removeFiles([gateFile]);
 }
 
 /** Returns the path of the empty file that the gate plugin rewrites whenever the container runtime calls it. */

@@ -51,9 +51,15 @@ export type GatePlacement =
 /**
  * Maintains the copy of the primary network's configuration that has the gate, and retires all other copies.
  * Idempotent. Calls `onWrite` if the copy had to be written.
+ * @param prepare Makes the gate able to run. It is called once nothing else is in the way, before the copy is written.
+ *   If it throws, the gate is removed.
  * @throws If the primary configuration is unreadable or invalid. An earlier copy then stays in place.
  */
-export async function placeGate(paths: CniPaths, onWrite: () => void): Promise<GatePlacement> {
+export async function placeGate(
+  paths: CniPaths,
+  onWrite: () => void,
+  prepare?: () => Promise<void>,
+): Promise<GatePlacement> {
   const confDir = paths.CNIConfDir;
   await removeFiles([join(confDir, NETWORK_CONFIG)]);
   const files = await readConfigs(confDir);
@@ -84,7 +90,8 @@ export async function placeGate(paths: CniPaths, onWrite: () => void): Promise<G
   }
 
   const desired = await gatedList(paths, original, copy?.list);
-  const obstacle = await findObstacle(desired, original, paths.CNIBinDir);
+  let obstacle = await findObstacle(desired, original, paths.CNIBinDir);
+  obstacle ??= await prepare?.().then(() => undefined, messageOf);
   if (obstacle !== undefined) {
     await removeGate(confDir);
     return { state: "unusable", reason: `${failure}: ${obstacle}` };
@@ -153,7 +160,7 @@ function appendedTo(copy: ConfigList | undefined, original: ConfigList): unknown
 async function findObstacle(list: ConfigList, original: ConfigList, binDir: string): Promise<string | undefined> {
   const version = list["cniVersion"];
   if (typeof version === "string" && !GATE_VERSIONS.test(version))
-    return `cniVersion ${version} is not supported. Upgrade Bulrush, or set cniGate.enabled=false`;
+    return `cniVersion ${version} is not supported. Upgrade Bulrush`;
   // The runtime finds the original's plugins, so a directory that lacks one of them is not the runtime's.
   const copied = list.plugins.filter(isObject).filter((plugin) => original.plugins.includes(plugin));
   const missing = new Set<string>();
@@ -175,7 +182,7 @@ async function retireCopies(confDir: string, keep?: string): Promise<string[]> {
   return [...removed, ...redirected.map((path) => `the reference to the gate from ${path}`)];
 }
 
-/** Deletes a copy. If another installer maintains its plugin only there, just the gate is removed. */
+/** Deletes a copy. If another installer maintains its plugin only there, the copy stays, up to date and without the gate. */
 async function retireCopy(confDir: string, copy: ConfigFile, files: readonly ConfigFile[]): Promise<string[]> {
   const path = join(confDir, copy.name);
   const source = files.find((file) => copyNameOf(file) === copy.name);
@@ -186,10 +193,11 @@ async function retireCopy(confDir: string, copy: ConfigFile, files: readonly Con
     original = { ...original, plugins: original.plugins.filter((plugin) => typeOf(plugin) !== ISTIO) };
     await replaceForeignConfig(join(confDir, source.name), original);
   }
-  const hasOwnPlugins = appendedTo(copy.list, original).some((plugin) => !hasType(original.plugins, typeOf(plugin)));
-  if (!hasOwnPlugins) return removeFiles([path]);
+  const ownPlugins = appendedTo(copy.list, original).filter((plugin) => !hasType(original.plugins, typeOf(plugin)));
+  if (ownPlugins.length === 0) return removeFiles([path]);
+  const desired = { ...original, plugins: [...original.plugins, ...ownPlugins] };
+  if (!isDeepStrictEqual(copy.list, desired)) await writeConfig(path, desired);
   if (!hasType(copy.list.plugins, GATE_PLUGIN)) return [];
-  await writeConfig(path, withoutGate(copy.list));
   return [`the gate from ${path}. Another CNI installer uses this file: delete it, then restart that installer's pod`];
 }
 

@@ -38,14 +38,16 @@ spec:
             nodeSelectorTerms:
               {{- toYaml $terms | nindent 14 }}
       initContainers:
-        # After a rollback, removes the agent's rules once Felix is ready. Otherwise it changes nothing.
+        # After a rollback, removes the agent's CNI gate, and its rules once Felix is ready. Otherwise it changes nothing.
         - name: hand-over
           command: [bulrush-agent, hand-over]
           {{- include "bulrush.agent.container" . | nindent 10 }}
           env:
             - {name: FELIX_STATEDIR, value: /var/lib/bulrush}
+            - {name: FELIX_CNICONFDIR, value: /host/etc/cni/net.d}
           volumeMounts:
             - {name: state, mountPath: /var/lib/bulrush}
+            - {name: cni-conf, mountPath: /host/etc/cni/net.d}
       containers:
         - name: bulrush-agent
           {{- include "bulrush.agent.container" . | nindent 10 }}
