@@ -85,6 +85,22 @@ rules:
     resources: [networkpolicies]
     verbs: [patch]
 ---
+# Source: bulrush/templates/admission/own-node.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: bulrush-startup-taint
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.3.0"
+rules:
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [get, patch]
+---
 # Source: bulrush/templates/admission/early-addresses.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -123,6 +139,26 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: bulrush-manager
+    namespace: "kube-system"
+---
+# Source: bulrush/templates/admission/own-node.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: bulrush-startup-taint
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.3.0"
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: bulrush-startup-taint
+subjects:
+  - kind: ServiceAccount
+    name: bulrush-agent
     namespace: "kube-system"
 ---
 # Source: bulrush/templates/admission/deadlines.yaml
@@ -2555,7 +2591,7 @@ spec:
         field in ['taints'] ||
         dyn(object.spec)[?field] == dyn(oldObject.spec)[?field])) &&
         (variables.taintsAfter == variables.taintsBefore || variables.taintsAfter ==
-        variables.taintsBefore.filter(taint, taint.key != 'startup-taint.cluster-autoscaler.kubernetes.io/bulrush'))
+        variables.taintsBefore.filter(taint, !(taint.key in ["startup-taint.cluster-autoscaler.kubernetes.io/bulrush","readiness.k8s.io/bulrush"])))
       message: An agent may change the spec of its Node only by removing the startup taint
       reason: Forbidden
 ---

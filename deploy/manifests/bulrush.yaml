@@ -367,6 +367,8 @@ spec:
         - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
         - key: startup-taint.cluster-autoscaler.kubernetes.io/bulrush
           operator: Exists
+        - key: readiness.k8s.io/bulrush
+          operator: Exists
         - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
       topologySpreadConstraints:
         - maxSkew: 1
@@ -605,6 +607,8 @@ spec:
         - operator: Exists
         - key: startup-taint.cluster-autoscaler.kubernetes.io/bulrush
           operator: Exists
+        - key: readiness.k8s.io/bulrush
+          operator: Exists
       securityContext:
         runAsUser: 0
         seLinuxOptions:
@@ -622,7 +626,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
-              add: [NET_ADMIN]
+              add: [NET_ADMIN, DAC_OVERRIDE]
           envFrom:
             # Overrides KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT on clusters without kube-proxy.
             - configMapRef:
@@ -659,6 +663,10 @@ spec:
               value: /host/etc/cni/net.d
             - name: FELIX_CNIRESULTDIR
               value: /host/var/lib/cni/results
+            - name: FELIX_CNIBINDIR
+              value: /host/opt/cni/bin
+            - name: FELIX_CNIGATEENABLED
+              value: "true"
             - name: FELIX_TYPHAK8SNAMESPACE
               value: kube-system
             - name: FELIX_TYPHAK8SSERVICENAME
@@ -681,6 +689,8 @@ spec:
               value: /etc/bulrush/tls/tls.key
             - name: FELIX_TYPHACN
               value: typha-server
+            - name: FELIX_REMOVESTARTUPTAINT
+              value: "true"
             - name: FELIX_HEALTHENABLED
               value: "true"
             - name: FELIX_HEALTHPORT
@@ -709,6 +719,7 @@ spec:
             - {name: proc-sys-net, mountPath: /host/proc/sys/net}
             - {name: cni-conf, mountPath: "/host/etc/cni/net.d"}
             - {name: cni-results, mountPath: /host/var/lib/cni/results, readOnly: true}
+            - {name: cni-bin, mountPath: "/host/opt"}
             - {name: tmp, mountPath: /tmp}
       volumes:
         - name: tls
@@ -748,6 +759,8 @@ spec:
           hostPath: {path: "/etc/cni/net.d", type: DirectoryOrCreate}
         - name: cni-results
           hostPath: {path: "/var/lib/cni/results", type: DirectoryOrCreate}
+        - name: cni-bin
+          hostPath: {path: "/opt", type: DirectoryOrCreate}
         - name: tmp
           emptyDir: {}
 ---
@@ -980,6 +993,8 @@ spec:
           operator: Exists
           tolerationSeconds: 30
         - key: startup-taint.cluster-autoscaler.kubernetes.io/bulrush
+          operator: Exists
+        - key: readiness.k8s.io/bulrush
           operator: Exists
       containers:
         - name: bulrush-manager

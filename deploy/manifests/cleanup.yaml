@@ -69,6 +69,8 @@ data:
             - operator: Exists
             - key: startup-taint.cluster-autoscaler.kubernetes.io/bulrush
               operator: Exists
+            - key: readiness.k8s.io/bulrush
+              operator: Exists
           securityContext:
             runAsUser: 0
             seLinuxOptions:
@@ -97,7 +99,7 @@ data:
                 readOnlyRootFilesystem: true
                 capabilities:
                   drop: [ALL]
-                  add: [NET_ADMIN]
+                  add: [NET_ADMIN, DAC_OVERRIDE]
               envFrom:
                 # Overrides KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT on clusters without kube-proxy.
                 - configMapRef:
@@ -134,6 +136,10 @@ data:
                   value: /host/etc/cni/net.d
                 - name: FELIX_CNIRESULTDIR
                   value: /host/var/lib/cni/results
+                - name: FELIX_CNIBINDIR
+                  value: /host/opt/cni/bin
+                - name: FELIX_CNIGATEENABLED
+                  value: "true"
               volumeMounts:
                 - {name: state, mountPath: /var/lib/bulrush}
                 - {name: var-run-calico, mountPath: /var/run/calico}
@@ -141,6 +147,7 @@ data:
                 - {name: proc-sys-net, mountPath: /host/proc/sys/net}
                 - {name: cni-conf, mountPath: "/host/etc/cni/net.d"}
                 - {name: cni-results, mountPath: /host/var/lib/cni/results, readOnly: true}
+                - {name: cni-bin, mountPath: "/host/opt"}
                 - {name: tmp, mountPath: /tmp}
           # The pod becomes ready once the node is clean.
           containers:
@@ -154,7 +161,7 @@ data:
                 readOnlyRootFilesystem: true
                 capabilities:
                   drop: [ALL]
-                  add: [NET_ADMIN]
+                  add: [NET_ADMIN, DAC_OVERRIDE]
               envFrom:
                 # Overrides KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT on clusters without kube-proxy.
                 - configMapRef:
@@ -179,6 +186,8 @@ data:
               hostPath: {path: "/etc/cni/net.d", type: DirectoryOrCreate}
             - name: cni-results
               hostPath: {path: "/var/lib/cni/results", type: DirectoryOrCreate}
+            - name: cni-bin
+              hostPath: {path: "/opt", type: DirectoryOrCreate}
             - name: tmp
               emptyDir: {}
 ---
@@ -197,6 +206,16 @@ rules:
   - apiGroups: [""]
     resources: [nodes]
     verbs: [get]
+  # Removes the status, which would say that the policies are still enforced.
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [list, patch]
+  - apiGroups: [policy.networking.k8s.io]
+    resources: [clusternetworkpolicies, adminnetworkpolicies, baselineadminnetworkpolicies]
+    verbs: [list]
+  - apiGroups: [policy.networking.k8s.io]
+    resources: [clusternetworkpolicies/status, adminnetworkpolicies/status, baselineadminnetworkpolicies/status]
+    verbs: [patch]
 ---
 # Source: bulrush/templates/hooks/cleanup.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -326,6 +345,8 @@ spec:
           operator: Exists
           tolerationSeconds: 30
         - key: startup-taint.cluster-autoscaler.kubernetes.io/bulrush
+          operator: Exists
+        - key: readiness.k8s.io/bulrush
           operator: Exists
         - key: node.kubernetes.io/unschedulable
           operator: Exists

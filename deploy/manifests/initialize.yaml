@@ -234,6 +234,8 @@ spec:
           tolerationSeconds: 30
         - key: startup-taint.cluster-autoscaler.kubernetes.io/bulrush
           operator: Exists
+        - key: readiness.k8s.io/bulrush
+          operator: Exists
         - key: node.kubernetes.io/unschedulable
           operator: Exists
         - key: node.kubernetes.io/not-ready

@@ -141,6 +141,40 @@ webhooks:
           - stagedglobalnetworkpolicies
           - stagedkubernetesnetworkpolicies
           - stagednetworkpolicies
+  # One invalid cluster-scoped policy can deny all traffic. Deletions are not checked, so that an administrator can remove
+  # a policy that cuts Typha off.
+  - name: require-validation.bulrush.io
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Fail
+    timeoutSeconds: 10
+    clientConfig:
+      service: {namespace: "kube-system", name: calico-typha, port: 5475, path: /validate/tokenplaceholder}
+      caBundle: cGxhY2Vob2xkZXI=
+    matchConditions:
+      - name: not-a-component
+        expression: >-
+          !request.userInfo.username.matches('^system:serviceaccount:(kube-system:bulrush-(agent|initialize)|' +
+          '(kube-system|calico-system|calico-apiserver|tigera-operator):((calico|canal)(-[a-z-]+)?|tigera-operator))$')
+      # Like the initialize hook, this one creates the built-in tiers while Typha may be down.
+      - name: not-the-rollback-hook
+        expression: request.userInfo.username != 'system:serviceaccount:kube-system:bulrush-rollback'
+      # Removing a finalizer or confirming a change adds nothing to validate.
+      - name: changes-what-is-enforced
+        expression: >-
+          oldObject == null || dyn(object).?spec != dyn(oldObject).?spec ||
+          ['bulrush.io/confirm-by', 'bulrush.io/previous-spec'].exists(key,
+          object.metadata.?annotations[?key].hasValue() &&
+          object.metadata.?annotations[?key] != oldObject.metadata.?annotations[?key])
+    rules:
+      - apiGroups: [policy.networking.k8s.io]
+        apiVersions: [v1alpha1, v1alpha2, v1beta1]
+        operations: [CREATE, UPDATE]
+        resources: [adminnetworkpolicies, baselineadminnetworkpolicies, clusternetworkpolicies]
+      - apiGroups: [crd.projectcalico.org, projectcalico.org]
+        apiVersions: [v1, v3]
+        operations: [CREATE, UPDATE]
+        resources: [globalnetworkpolicies, globalnetworksets, tiers]
   # CEL has no clock and cannot parse JSON, so Typha decides whether a write of the manager is a restore. This fails
   # closed, and is called for no other account.
   - name: restore.bulrush.io

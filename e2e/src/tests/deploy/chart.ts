@@ -31,8 +31,8 @@ export const VARIANTS: Readonly<Record<string, readonly string[]>> = {
   defaults: [],
   networking: ["--set=networking.enabled=true,networking.mtu=1400,monitoring.enabled=true,typha.replicas=3"],
   "AWS VPC": [
-    "--set=agent.policyOnly=true,agent.interfacePrefix=eni,cniGate.enabled=true,certs.from=existing",
-    "--set=agent.terminateDeniedConnections=true",
+    "--set=agent.policyOnly=true,agent.interfacePrefix=eni,cniGate.enabled=false,certs.from=existing",
+    "--set=agent.terminateDeniedConnections=false",
   ],
   WireGuard: ["--set=agent.wireguard=true,crds.apiGroup=crd.projectcalico.org/v1"],
 };

@@ -6,7 +6,6 @@ import { describe, test } from "node:test";
 import { programVersion } from "@bulrush/base/version";
 import { FELIX_TABLE, loadConfig } from "@bulrush/config";
 import { MANAGER_TABLE } from "@bulrush/manager/testing";
-import { STARTUP_TAINT } from "@bulrush/model";
 import { TYPHA_TABLE } from "@bulrush/typha/testing";
 import type { V1ObjectMeta, V1PolicyRule } from "@kubernetes/client-node";
 import { execa } from "execa";
@@ -70,7 +69,10 @@ const BAD_VALUES: readonly (readonly [setting: string, field: RegExp])[] = [
   ["manager.port=5473", /manager.port.*typha.port/],
   ["manager.replicas=2", /manager.postgresql.secret/],
   ["manager.storage.type=disk", /manager.storage.type/],
-  ["startupTaint.enabled=true,admissionPolicies.enabled=false", /startupTaint.enabled requires admissionPolicies/],
+  ["manager.useTyphaCertificate=true", /useTyphaCertificate/],
+  ["typha.autoscaler.enabled=true", /autoscaler/],
+  ["manager.enabled=null", /manager.*enabled/],
+  ["agent.terminateDeniedConnections=null", /terminateDeniedConnections/],
   ["migration.enabled=true", /namespace of its own/],
 ];
 
@@ -258,43 +260,6 @@ test("applies the SELinux options to every pod", async () => {
     assert.equal(securityContext?.seLinuxOptions?.type, "own_t", name);
 });
 
-test("every pod tolerates the startup taint, also if the user replaces the tolerations", async () => {
-  const own = ["typha", "agent"].map((part) => `--set-json=${part}.tolerations=[{"key":"own","operator":"Exists"}]`);
-  for (const args of [
-    [...MIGRATION, ...own],
-    ["--set=networking.mode=bgp", "--set-json=agent.tolerations=[]"],
-  ])
-    for (const [name, { tolerations = [] }] of podsOf(await render(args))) {
-      const startup = tolerations.filter(({ key }) => key === STARTUP_TAINT);
-      assert.deepEqual(startup, [{ key: STARTUP_TAINT, operator: "Exists" }], name);
-      assert.equal(
-        tolerations.some(({ key }) => key === "own"),
-        args.includes(own[0] ?? ""),
-        name,
-      );
-    }
-});
-
-test("only startupTaint.enabled lets the agent, and no hook, patch Nodes", async () => {
-  for (const [value, isEnabled] of [
-    ["startupTaint.enabled=true", true],
-    ["startupTaint.enabled=false", false],
-    // The values that an upgrade can reuse.
-    ["startupTaint=null", false],
-  ] as const) {
-    const objects = await render([`--set=networking.enabled=true,${value}`]);
-    const patchesNodes = ({ resources, verbs }: V1PolicyRule): boolean =>
-      resources?.includes("nodes") === true && verbs.includes("patch");
-    const roles = objects.filter(({ rules = [] }) => (rules as V1PolicyRule[] | null)?.some(patchesNodes));
-    assert.deepEqual(
-      roles.map(({ metadata }) => metadata.name),
-      isEnabled ? ["bulrush-startup-taint"] : [],
-    );
-    const { values } = loadConfig(FELIX_TABLE, { prefix: "FELIX_", env: envOf(containerOf(objects, "bulrush-agent")) });
-    assert.equal(values.RemoveStartupTaint, isEnabled);
-  }
-});
-
 test("refuses Kubernetes 1.29, and renders the admission policies without a cluster", async () => {
   await assert.rejects(render(["--kube-version=1.29.9"]), /requires kubeVersion: >=1\.30/);
   find(await render([]), "ValidatingAdmissionPolicy", "bulrush-early-addresses");
@@ -331,7 +296,7 @@ test("grants access to pods/status only to the agent, and only with the policy t
   }
 });
 
-test("manager.enabled=false leaves nothing of the manager, and a missing value means on", async () => {
+test("manager.enabled=false leaves nothing of the manager", async () => {
   const profiles = [
     [],
     ["--set=certs.from=cert-manager"],
@@ -408,21 +373,6 @@ test("both webhooks fail open, and only the manager's sees deletions of policies
   }
 });
 
-test("only the hardened profile requires validation, also with the values that an upgrade can reuse", async () => {
-  const isRequired = async (...args: string[]): Promise<boolean> =>
-    JSON.stringify(await render(args)).includes("require-validation.bulrush.io");
-  const reused = "--set=agent.terminateDeniedConnections=true,admissionPolicies.mirrorPodConsent=true";
-  assert.equal(await isRequired(), false);
-  assert.equal(await isRequired(reused), true);
-  assert.equal(await isRequired(reused, "--set=webhook.failClosed=false"), false);
-});
-
-test("accepts and ignores removed values, which an upgrade can reuse", async () => {
-  const removed = "--set=manager.useTyphaCertificate=true,typha.autoscaler.enabled=true";
-  for (const profile of [[], [`--values=${join(CHART, "values/hardened.yaml")}`]])
-    assert.deepEqual(await render([...profile, removed]), await render(profile));
-});
-
 test("refuses as a hostPort every port that a pod of the release declares or is probed at, except the servers' metrics", async () => {
   const moved = "--set-json=manager.extraEnv=" + JSON.stringify([{ name: "MANAGER_ADMINPORT", value: "9187" }]);
   for (const args of [["--set=networking.mode=bgp"], [...MIGRATION, "--set=admissionPolicies.enabled=true"]]) {
@@ -460,15 +410,62 @@ test("the hooks may write only Bulrush's CRDs and DaemonSet", async () => {
   assert.deepEqual(namesFor("Role", "bulrush-cleanup", "daemonsets"), [["bulrush-node-cleanup"]]);
 });
 
-test("the hardened profile always fails closed, also with the values that an upgrade can reuse", async () => {
-  const failsClosed = async (...args: string[]): Promise<boolean> =>
-    JSON.stringify(find(await render(args), "DaemonSet", "bulrush-agent")).includes("FELIX_ALWAYSFAILCLOSED");
-  const reused =
-    "--set=cniGate.enabled=true,agent.terminateDeniedConnections=true,admissionPolicies.mirrorPodConsent=true";
-  assert.equal(await failsClosed(), false);
-  assert.equal(await failsClosed(`--values=${join(CHART, "values", "hardened.yaml")}`), true);
-  assert.equal(await failsClosed(reused), true);
-  assert.equal(await failsClosed(reused, "--set=agent.alwaysFailClosed=false"), false);
+async function agentSettings(...args: string[]) {
+  const env = envOf(containerOf(await render(args), "bulrush-agent"));
+  return loadConfig(FELIX_TABLE, { prefix: "FELIX_", env }).values;
+}
+
+test("gates, taints, revokes and requires validation by default, and each value turns off only its own", async () => {
+  const names = ["cniGate.enabled", "startupTaint.enabled", "agent.terminateDeniedConnections", "webhook.failClosed"];
+  for (const off of [undefined, ...names]) {
+    const objects = await render(off === undefined ? [] : [`--set=${off}=false`]);
+    const env = envOf(containerOf(objects, "bulrush-agent"));
+    const { values } = loadConfig(FELIX_TABLE, { prefix: "FELIX_", env });
+    const isRequired = JSON.stringify(objects).includes("require-validation.bulrush.io");
+    assert.deepEqual(
+      [values.CNIGateEnabled, values.RemoveStartupTaint, values.TerminateDeniedConnections, isRequired],
+      names.map((name) => name !== off),
+    );
+    assert.equal(values.AlwaysFailClosed, false);
+    // A variable would override the field of a FelixConfiguration.
+    assert.equal("FELIX_TERMINATEDENIEDCONNECTIONS" in env, off === "agent.terminateDeniedConnections");
+  }
+});
+
+test("asks for agent.alwaysFailClosed if it cannot see whether 0.3.0 inferred it", async () => {
+  const consent = "--set=admissionPolicies.mirrorPodConsent=true";
+  await assert.rejects(render([consent]), /agent.alwaysFailClosed needs a value/);
+  for (const [args, expected] of [
+    [[`--values=${join(CHART, "values", "hardened.yaml")}`], true],
+    [[consent, "--set=agent.alwaysFailClosed=true"], true],
+    [[consent, "--set=agent.alwaysFailClosed=false"], false],
+    [[consent, "--set=agent.terminateDeniedConnections=false"], false],
+    [[consent, '--set-json=agent.extraEnv=[{"name":"FELIX_ALWAYSFAILCLOSED","value":"true"}]'], true],
+  ] as const)
+    assert.equal((await agentSettings(...args)).AlwaysFailClosed, expected, args.join(" "));
+});
+
+test("has no gate during a migration, and lets the hand-over remove an earlier one", async () => {
+  const args = [...MIGRATION, "--set=cniGate.enabled=true,agent.alwaysFailClosed=true"];
+  assert.equal((await agentSettings(...args)).CNIGateEnabled, false);
+  const [handOver] = podsOf(await render(args)).get("bulrush-shadow")?.initContainers ?? [];
+  assert.ok(handOver !== undefined);
+  const mount = handOver.volumeMounts?.find(({ name }) => name === "cni-conf");
+  assert.deepEqual(mount, { name: "cni-conf", mountPath: envOf(handOver)["FELIX_CNICONFDIR"] });
+});
+
+test("needs no directory below /opt, unless the agent cannot work without it", async () => {
+  for (const [values, expected] of [
+    ["cniGate.enabled=true", "/opt"],
+    ["cni.binDir=/home/kubernetes/bin", "/home/kubernetes/bin"],
+    ["networking.enabled=true", "/opt/cni/bin"],
+    ["agent.alwaysFailClosed=true", "/opt/cni/bin"],
+    ["cniGate.enabled=false", undefined],
+  ]) {
+    const pods = podsOf(await render([`--set=${values}`]));
+    for (const pod of ["bulrush-agent", "bulrush-node-cleanup"])
+      assert.equal(pods.get(pod)?.volumes?.find(({ name }) => name === "cni-bin")?.hostPath?.path, expected, values);
+  }
 });
 
 test("values/trusted-nodes.yaml confines every pod that has Typha's keys or may read them", async () => {
