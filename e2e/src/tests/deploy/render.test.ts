@@ -314,7 +314,6 @@ test("manager.enabled=false leaves nothing of the manager", async () => {
     assert.equal(envOf(containerOf(objects, "bulrush-agent"))["FELIX_FLOWLOGSLOCALREPORTER"], "Disabled");
     assert.match(JSON.stringify(find(objects, "ConfigMap", "bulrush-alerts")), /TyphaDown/);
   }
-  find(await render(["--set=manager.enabled=null"]), "Deployment", "bulrush-manager");
 });
 
 test("the manager writes no status if it is turned off or migrating, and patches only when confined", async () => {

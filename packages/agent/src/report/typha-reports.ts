@@ -19,6 +19,7 @@ const LISTED_KINDS = [
   "UploadFailing",
   "GateInactive",
   "PacketsDropped",
+  "PacketsWouldDrop",
   "AddressRefused",
   "ConnectionsKept",
   "DomainNamesIgnored",
