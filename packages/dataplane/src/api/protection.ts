@@ -122,6 +122,12 @@ export const POD_NOTICE_KINDS = [
    */
   "PacketsDropped",
   /**
+   * A built-in rule keeps counting the packets of one sender. They pass while the cluster has no policy, and the first
+   * policy in any namespace will make the rule drop them. Remedy: If you need the traffic, follow the warning's remedy
+   * before you enforce a policy. See docs/reference/built-in-drops.md.
+   */
+  "PacketsWouldDrop",
+  /**
    * The kernel lacks an optional feature. Policy is enforced, and the message says what is lost. Remedy: If you need
    * the feature, install the kernel's modules or use another kernel, then restart the agent. See
    * docs/reference/kernel-requirements.md.

@@ -9,6 +9,8 @@ export interface TunnelDevice extends DecapsulatingDevice {
   readonly name: string;
   /** Set if a lack of peers does not open the device to outside hosts, as when the agent uses it. */
   readonly isClosed?: boolean;
+  /** Set if the agent programs the device. */
+  readonly isOwn?: true;
 }
 
 type Encapsulation = Pick<TunnelDevice, "type" | "protocol" | "family">;

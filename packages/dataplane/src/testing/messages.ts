@@ -176,6 +176,10 @@ export function hostEndpoint(id: string, fields: Partial<DataplaneHostEndpoint> 
   };
 }
 
+/** The messages by which the dataplane learns that the cluster has no policy, and that it has one. */
+export const NO_POLICY: ToDataplane = { msg: "UnknownPodsUpdate", areAllowed: true };
+export const FIRST_POLICY: ToDataplane = { msg: "UnknownPodsUpdate", areAllowed: false };
+
 export const IN_SYNC: ToDataplane = { msg: "InSync" };
 
 /** Returns the state that results from `messages`, which must list each object before those that use it. */

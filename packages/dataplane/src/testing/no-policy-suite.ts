@@ -1,17 +1,24 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import type { ToDataplane } from "@bulrush/proto";
+import { waitFor } from "@bulrush/testkit";
 import { CniLab, SKIP_WITHOUT_CNI } from "./cni-lab.ts";
-import { assertPaths, BASE, cniPod, NODE_WITHOUT_CIDRS, startCniDataplane } from "./cni-suite.ts";
+import {
+  assertPaths,
+  BASE,
+  cniPod,
+  NODE_WITHOUT_CIDRS,
+  startCniDataplane,
+  startCniDataplaneWith,
+} from "./cni-suite.ts";
 import type { KernelDataplane } from "./kernel-dataplane.ts";
 import type { DatagramSocket } from "./kernel-lab.ts";
+import { FIRST_POLICY, NO_POLICY } from "./messages.ts";
+import { ipv4Packet } from "./raw-packets.ts";
 
 const OUTSIDE = "192.168.7.2";
 const OUTSIDE_V6 = "fd07::2";
 /** Includes the start of a sending process on a busy machine. */
 const RECEIVE_TIMEOUT_MS = 30_000;
-const NO_POLICY: ToDataplane = { msg: "UnknownPodsUpdate", areAllowed: true };
-const FIRST_POLICY: ToDataplane = { msg: "UnknownPodsUpdate", areAllowed: false };
 
 /** Registers the behavior of unknown pods in a cluster without policy. The tests share one node and run in order. */
 export function noPolicySuite(plugin: "ptp" | "bridge"): void {
@@ -48,8 +55,28 @@ export function noPolicySuite(plugin: "ptp" | "bridge"): void {
       lab.run(`ip -n ${name} addr del ${source}/32 dev lo`);
     }
 
+    /** Asserts that a pod's datagram from another address arrives, and that a guard counts it. */
+    async function assertCanForge(name: string, source: string): Promise<void> {
+      const guard =
+        plugin === "ptp" ? "ip calico cali-count-spoofed-source" : "bridge calico-bridge cali-count-bridge-source";
+      const counted = packetsOf(guard);
+      lab.run(`ip -n ${name} addr add ${source}/32 dev lo`);
+      const forger = await lab.openUdpSocket(name, source, 0);
+      const received = server.receive(RECEIVE_TIMEOUT_MS);
+      forger.send(OUTSIDE, 53, "forged");
+      assert.equal(await received, "forged");
+      assert.ok(packetsOf(guard) > counted);
+      lab.run(`ip -n ${name} addr del ${source}/32 dev lo`);
+    }
+
+    function packetsOf(chain: string): number {
+      return Number(/counter packets (\d+)/.exec(lab.run(`nft list chain ${chain}`))?.[1]);
+    }
+
     before(async () => {
       lab = new CniLab();
+      // The kernel's own source check would hide what the guards do.
+      for (const name of ["all", "default"]) lab.run(`sysctl -qw net.ipv4.conf.${name}.rp_filter=0`);
       lab.attach(plugin, "known", 2);
       await Promise.all([lab.serve("ext", 80), lab.serve("known", 80)]);
       server = await lab.openUdpSocket("ext", "0.0.0.0", 53);
@@ -75,18 +102,45 @@ export function noPolicySuite(plugin: "ptp" | "bridge"): void {
       assert.equal(await echo("after"), "after");
     });
 
-    void test("has a network while the agent is down, but only with its own address", async () => {
+    void test("can send from another address and to a node's tunnel port, and no drop is recorded", async () => {
+      await assertCanForge("known", "192.168.7.77");
+      const counted = packetsOf("ip calico cali-count-tunnel-from-workload");
+      const socket = await lab.openUdpSocket("known", "0.0.0.0", 0);
+      socket.send("192.168.7.1", 8472, "tunnel");
+      await waitFor("the count", () => packetsOf("ip calico cali-count-tunnel-from-workload") > counted);
+      await dataplane.stop();
+      assert.deepEqual(
+        dataplane.flows.filter(({ decision }) => decision.verdict !== "allow" || decision.builtIn),
+        [],
+      );
+      assert.deepEqual(dataplane.status()?.counters.drops, {});
+      dataplane = await startCniDataplane(NO_POLICY, known, cniPod("early", 3, "open"));
+    });
+
+    void test("has a network while the agent is down, with any address", async () => {
       await dataplane.stop();
       await assertStarts("late", 4);
-      await assertCannotForge("late", "10.65.0.2");
-      await assertCannotForge("late", "192.168.7.77");
+      await assertCanForge("late", "192.168.7.77");
       dataplane = await startCniDataplane(NO_POLICY, known);
     });
 
-    void test("has a network and a source check on a node without pod CIDRs", async () => {
+    void test("cannot reach the node's loopback addresses by forging its source while the agent is down", async () => {
+      await dataplane.stop();
+      const veth = lab.attach(plugin, "forger", 7);
+      const [gateway] = JSON.parse(lab.run(`ip -j link show ${plugin === "ptp" ? veth : "cni0"}`)) as [
+        { address: string },
+      ];
+      const macs = `${gateway.address}${lab.macOf("forger")}`.replaceAll(":", "");
+      const packet = ipv4Packet("192.168.7.77", "127.0.0.1", 17, Buffer.from("1388003500080000", "hex"));
+      lab.sendFrame("forger", `${macs} 0800 ${packet.toString("hex")}`);
+      await waitFor("the drop", () => packetsOf("ip calico cali-drop-loopback-destination") === 1);
+      dataplane = await startCniDataplane(NO_POLICY, known);
+    });
+
+    void test("has a network on a node without pod CIDRs", async () => {
       await dataplane.send(NODE_WITHOUT_CIDRS);
       await assertStarts("unallocated", 5);
-      await assertCannotForge("unallocated", "192.168.7.77");
+      await assertCanForge("unallocated", "192.168.7.77");
     });
 
     void test("is blocked by the time that the first policy is acknowledged", async () => {
@@ -102,6 +156,25 @@ export function noPolicySuite(plugin: "ptp" | "bridge"): void {
           ["ext", 4],
         ],
       });
+    });
+
+    void test("has a source check from the first policy until the last one is deleted", async () => {
+      await assertCannotForge("known", "192.168.7.77");
+      await dataplane.send(NO_POLICY);
+      await assertCanForge("known", "192.168.7.77");
+      await dataplane.send(FIRST_POLICY);
+      await assertCannotForge("known", "192.168.7.77");
+    });
+
+    void test("has a network, but only with its own address, on Bulrush's own network", async () => {
+      await dataplane.stop();
+      await (await startCniDataplaneWith({ NetworkingEnabled: "true" }, [NO_POLICY, known])).stop();
+      await assertStarts("own", 8);
+      await assertCannotForge("own", "10.65.0.2");
+      await assertCannotForge("own", "192.168.7.77");
+      dataplane = await startCniDataplaneWith({ NetworkingEnabled: "true" }, [NODE_WITHOUT_CIDRS, NO_POLICY, known]);
+      await assertCannotForge("own", "192.168.7.77");
+      await dataplane.send(FIRST_POLICY);
     });
 
     void test("is blocked if it starts after the first policy, while the agent is down", async () => {

@@ -122,6 +122,10 @@ export class TunnelLab extends KernelLab {
     await waitFor("the pod has its route", () => this.run("ip -6 route").includes(`${IP.pod6} dev calia`));
   }
 
+  async send(...messages: readonly ToDataplane[]): Promise<void> {
+    await must(this.#dataplane, "a running dataplane").send(...messages);
+  }
+
   async stop(): Promise<void> {
     await this.#dataplane?.stop();
     this.#dataplane = undefined;

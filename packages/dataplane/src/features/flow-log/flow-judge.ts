@@ -22,7 +22,8 @@ const BUDGET_MS = 200;
 /** The most that one evaluation is charged, so that a pause of the thread does not use up the budget. */
 const MAX_CHARGE_MS = 10;
 /** The messages after which any verdict may differ. */
-const POLICY_MESSAGE = /^(?:Active|IPSet|WorkloadEndpoint|HostEndpoint|HostMetadata|IPAMPool|Encapsulation)/;
+const POLICY_MESSAGE =
+  /^(?:Active|IPSet|WorkloadEndpoint|HostEndpoint|HostMetadata|IPAMPool|Encapsulation|UnknownPods)/;
 
 export interface JudgeOptions extends Pick<Host, "config"> {
   readonly clock: Clock;

@@ -128,15 +128,19 @@ export class FlowLog implements Reconciler {
     this.#capture.stop();
   }
 
-  /** Records a packet of a built-in drop: at the local pod or host that sent it, or else at its destination. */
-  onDrop(name: DropName, packet: DroppedPacket): void {
+  /**
+   * Records a packet of a built-in drop: at the local pod or host that sent it, or else at its destination. A
+   * packet that a policy guard has only counted is not recorded.
+   */
+  onDrop(name: DropName, packet: DroppedPacket, { onlyCounts = false } = {}): void {
     const { endpoints, interfaces } = this.#host;
     // The source address may be forged, so only the interface tells the sender.
     const interfaceName = interfaces.byIndex(packet.inputDevice ?? 0)?.name ?? "";
     const pod = endpoints.ownerOf(interfaceName);
     const isPodRouterMessage = pod !== undefined && name === "router-message";
     if (AUTOCONFIGURATION.test(packet.source) && !isPodRouterMessage) return;
-    this.#drops.onSample(name, packet, pod?.id.workload);
+    this.#drops.onSample({ drop: name, onlyCounts }, packet, pod?.id.workload);
+    if (onlyCounts) return;
     const [sender] = pod ? addressesOf(pod.endpoint) : [];
     const isFromHost = packet.inputDevice === undefined && this.#capture.pods.at(packet.destination) === undefined;
     const direction = pod || isFromHost ? "egress" : "ingress";
@@ -152,7 +156,8 @@ export class FlowLog implements Reconciler {
     if (rule === undefined) return;
     // Policy sees such a packet if conntrack has forgotten its connection, which policy may well allow.
     const isStale = rule.verdict === "deny" && packet.isSyn === false;
-    if (Object.hasOwn(BUILT_IN_DROPS, rule.rule)) this.onDrop(rule.rule as DropName, packet);
+    if (Object.hasOwn(BUILT_IN_DROPS, rule.rule))
+      this.onDrop(rule.rule as DropName, packet, { onlyCounts: rule.verdict === "log" });
     else if (isStale) this.onDrop("conntrack-invalid", withoutPorts(packet));
     else this.#add(packet.prefix, packet, rule);
   }

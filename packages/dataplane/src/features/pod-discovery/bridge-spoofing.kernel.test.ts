@@ -6,7 +6,17 @@ import { kernelTests, waitFor } from "@bulrush/testkit";
 import { CniLab, SKIP_WITHOUT_CNI } from "../../testing/cni-lab.ts";
 import { assertPaths, BASE, cniPod, NODE_WITHOUT_CIDRS, SETTINGS, startCniDataplane } from "../../testing/cni-suite.ts";
 import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
-import { IN_SYNC, policy, policyId, rule, tier, workload, workloadRemove } from "../../testing/messages.ts";
+import {
+  FIRST_POLICY,
+  IN_SYNC,
+  NO_POLICY,
+  policy,
+  policyId,
+  rule,
+  tier,
+  workload,
+  workloadRemove,
+} from "../../testing/messages.ts";
 import { checksum, ipv4Packet } from "../../testing/raw-packets.ts";
 
 /** Padding that makes forged frames larger than all others, so that the victim pod can count them by length. */
@@ -102,6 +112,22 @@ kernelTests(import.meta.filename, () => {
 
     void test("cannot reach the victim with forged frames before it has an endpoint", () => {
       assert.deepEqual(delivered("unknown", attacks(5)), []);
+    });
+
+    void test("sends any frame while the cluster has no policy, and none once it has one", async () => {
+      await dataplane.send(cniPod("victim", 4, "open"), NO_POLICY);
+      assert.deepEqual(delivered("attacker", attacks(3)), Object.keys(attacks(3)));
+      assert.deepEqual(delivered("unknown", attacks(5)), Object.keys(attacks(5)));
+      await dataplane.send(FIRST_POLICY, ...pods);
+      assert.deepEqual(delivered("attacker", attacks(3)), []);
+      assert.deepEqual(delivered("unknown", attacks(5)), []);
+    });
+
+    void test("stays down without a policy, also with a frame that a guard has counted", async () => {
+      const down = workload("attacker", { ipv4_nets: ["10.65.0.3/32"], ipv6_nets: ["fd65::3/128"], state: "inactive" });
+      await dataplane.send(cniPod("victim", 4, "open"), down, NO_POLICY);
+      assert.deepEqual(delivered("attacker", attacks(3)), []);
+      await dataplane.send(FIRST_POLICY, ...pods);
     });
 
     /** Returns frames from the friend that are for a group, or for the link-local address of `receiver`. */

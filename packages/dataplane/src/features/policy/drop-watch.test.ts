@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import type { LogPacket } from "@bulrush/netlink";
 import { assertGolden } from "@bulrush/testkit";
-import { BUILT_IN_DROPS, type DropName } from "@bulrush/verdict/node";
+import { BUILT_IN_DROPS, type DropName, POLICY_GUARDS } from "@bulrush/verdict/node";
 import { testConfig } from "../../testing/config.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
 import { IN_SYNC } from "../../testing/messages.ts";
@@ -33,9 +33,10 @@ test("every drop in the rulesets of the transcripts is a policy's verdict or has
 });
 
 test("the reference lists every built-in drop", () => {
+  const guards = new Set<string>(POLICY_GUARDS);
   const rows = Object.entries(BUILT_IN_DROPS).map(
     ([name, { drops, isUnrecorded, remedy = "No warning" }]) =>
-      `| \`${name}\` | ${drops} | ${isUnrecorded ? "No" : "Yes"} | ${remedy} |\n`,
+      `| \`${name}\` | ${drops} | ${guards.has(name) ? "Yes" : "No"} | ${isUnrecorded ? "No" : "Yes"} | ${remedy} |\n`,
   );
   assertGolden(
     REFERENCE,

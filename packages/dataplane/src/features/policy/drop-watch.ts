@@ -21,8 +21,13 @@ const PERSISTENCE = { spanMs: 30_000, pauseMs: 70_000, samples: 5, polls: 12 } a
  */
 const MAX_SERIES = 1024;
 
+/** The remedy for the counted packets of a guard that has none of its own. */
+const GENERAL_REMEDY = "If you need this traffic, send it from the host network or a secondary network.";
+
 /** The headers and input interface of a packet that a built-in rule dropped. */
 export type DroppedPacket = Omit<LogPacket, "bytes" | "prefix">;
+
+type BuiltInRule = Pick<DropChain, "drop" | "onlyCounts">;
 
 /** The drops of one name and sender since their last pause. Times are monotonic. */
 interface Series {
@@ -42,6 +47,7 @@ interface WatchedChain {
 
 /**
  * Adds the kernel's counts of built-in drops to `counters.drops`, and reports the drops that persist and have a remedy.
+ * While the policy guards only count, it reports their packets as those that the first policy would drop.
  *
  * Persistence is judged per sender, because the brief drops of many starting pods, or of many port scanners, also add
  * up to a steady rate.
@@ -55,6 +61,7 @@ export class DropWatch implements Reconciler {
   /** One notice for each name that persists. */
   #notices: PodNotice[] = [];
   #hasApplied = false;
+  #guardsOnlyCount = false;
 
   /** @param others The chains of the tables that are not among those of `ruleset`. */
   constructor(host: Host, ruleset: RulesetManagers, others: readonly (readonly [TableRef, DropChain])[]) {
@@ -80,6 +87,13 @@ export class DropWatch implements Reconciler {
         if (table.isLiveChain(chain.name)) this.#watch(table, chain, packets);
     if (!this.#hasApplied) this.#count();
     this.#hasApplied = true;
+    const { guardsOnlyCount } = this.#ruleset.fixed.topology;
+    if (guardsOnlyCount !== this.#guardsOnlyCount) {
+      // The first or the last policy has changed what happens to the reported packets.
+      this.#series.clear();
+      this.#notices = [];
+    }
+    this.#guardsOnlyCount = guardsOnlyCount;
     pushAll(context.notices, this.#notices);
   }
 
@@ -105,9 +119,9 @@ export class DropWatch implements Reconciler {
         // A lower value means that the chain was recreated.
         const added = watched.packets - (watched.packets < before ? 0 : before);
         if (Number.isNaN(added) || added <= 0) continue;
-        counters.drops[chain.drop] = (counters.drops[chain.drop] ?? 0) + added;
+        if (!chain.onlyCounts) counters.drops[chain.drop] = (counters.drops[chain.drop] ?? 0) + added;
         // Only IP packets are sampled, and a bridged pod whose ARP is dropped soon sends no others.
-        if (!config.packetLog || table.family === "bridge") this.#note(chain.drop, "", "");
+        if (!config.packetLog || table.family === "bridge") this.#note(chain, "", "");
       }
     } catch (error) {
       log("debug", "Failed to read the counters of built-in drops", { error: messageOf(error) });
@@ -116,13 +130,13 @@ export class DropWatch implements Reconciler {
 
   /** Notes a sampled packet. `pod` is the local pod that sent it, as `namespace/name`. */
   onSample(
-    name: DropName,
+    rule: BuiltInRule,
     { source, destination, destinationPort: port }: DroppedPacket,
     pod: string | undefined,
   ): void {
     const to = port === undefined ? destination : joinHostPort(destination, port);
     const from = pod === undefined ? source : `${source} (pod ${pod})`;
-    this.#note(name, pod ?? source, `, such as from ${from} to ${to}`);
+    this.#note(rule, pod ?? source, `, such as from ${from} to ${to}`);
   }
 
   #watch(table: TableRef, chain: DropChain, packets: number): void {
@@ -130,14 +144,12 @@ export class DropWatch implements Reconciler {
     if (!this.#chains.has(key)) this.#chains.set(key, { table, chain, packets });
   }
 
-  #note(name: DropName, sender: string, example: string): void {
-    const { drops, remedy } = BUILT_IN_DROPS[name];
-    if (remedy === undefined) return;
+  #note(rule: BuiltInRule, sender: string, example: string): void {
+    const notice = rule.onlyCounts ? wouldDropNotice(rule.drop, example) : dropNotice(rule.drop, example);
+    if (notice === undefined) return;
     const nowMs = this.#host.clock.monotonicMs();
-    const message = `The built-in rule ${name} keeps dropping ${drops}${example}`;
-    const notice = { kind: "PacketsDropped", subject: name, message, remedy } as const;
     const missing = sender === "" ? PERSISTENCE.polls : PERSISTENCE.samples;
-    const key = `${name} ${sender}`;
+    const key = `${noticeKey(notice)} ${sender}`;
     const series = this.#series.get(key) ?? { notice, firstMs: nowMs, lastMs: nowMs, missing };
     putRecent(this.#series, key, { ...series, lastMs: nowMs, missing: series.missing - 1 }, MAX_SERIES);
   }
@@ -154,10 +166,29 @@ export class DropWatch implements Reconciler {
       const isPersistent = lastMs - firstMs >= spanMs && missing <= 0;
       if (!isPersistent) continue;
       // Prefer the sender that is already reported, so that the node's report does not change with every packet.
-      if (!byName.has(notice.subject) || this.#notices.includes(notice)) byName.set(notice.subject, notice);
+      if (!byName.has(noticeKey(notice)) || this.#notices.includes(notice)) byName.set(noticeKey(notice), notice);
     }
     const previous = this.#notices;
     this.#notices = [...byName.values()];
     if (new Set(previous).symmetricDifference(new Set(this.#notices)).size > 0) requestApply();
   }
+}
+
+function dropNotice(name: DropName, example: string): PodNotice | undefined {
+  const { drops, remedy } = BUILT_IN_DROPS[name];
+  if (remedy === undefined) return undefined;
+  const message = `The built-in rule ${name} keeps dropping ${drops}${example}`;
+  return { kind: "PacketsDropped", subject: name, message, remedy };
+}
+
+function wouldDropNotice(name: DropName, example: string): PodNotice | undefined {
+  // Every bridge floods frames to ports that they are not for, and nobody misses those copies.
+  if (name === "bridge-destination") return undefined;
+  const { drops, remedy = GENERAL_REMEDY } = BUILT_IN_DROPS[name];
+  const message = `With the cluster's first policy, the built-in rule ${name} would start to drop ${drops}${example}`;
+  return { kind: "PacketsWouldDrop", subject: name, message, remedy };
+}
+
+function noticeKey({ kind, subject }: PodNotice): string {
+  return `${kind} ${subject}`;
 }

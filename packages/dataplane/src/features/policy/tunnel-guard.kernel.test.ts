@@ -7,9 +7,11 @@ import { kernelTests, waitFor } from "@bulrush/testkit";
 import { testConfig } from "../../testing/config.ts";
 import {
   encapsulation,
+  FIRST_POLICY,
   hostEndpoint,
   IN_SYNC,
   ipSet,
+  NO_POLICY,
   profile,
   rule,
   tunnelEndpoint,
@@ -53,6 +55,48 @@ kernelTests(import.meta.filename, () => {
       [outside, oak, 8472, "dropped"],
       [pod, oak, 8472, "dropped"],
     ]);
+  });
+
+  it("guards another program's tunnel against other hosts only while the cluster has a policy", async () => {
+    addOverlay(8472);
+    lab.run("ip route add 10.65.1.0/24 dev t0");
+    lab.run("sysctl -qw net.ipv4.conf.all.rp_filter=0 net.ipv4.conf.eth0.rp_filter=0");
+    lab.translate([`udp dport 30000 dnat ip to ${oak}:8472`, `udp dport 30001 dnat ip to ${elm}:8472`]);
+    const open: Probe[] = [
+      [outside, oak, 8472, "delivered"],
+      [elm, oak, 30_000, "delivered"],
+      [outside, oak, 30_001, "forwarded"],
+      [elmPod, pod, 5000, "forwarded"],
+    ];
+    const fromCalico: Probe[] = [
+      [pod, oak, 8472, "dropped"],
+      [pod, elm, 8472, "dropped"],
+    ];
+    await lab.start([...NODES, NO_POLICY]);
+    await lab.expect([...open, ...fromCalico]);
+    await lab.send(FIRST_POLICY);
+    await lab.expect([...open.map(([from, to, port]): Probe => [from, to, port, "dropped"]), ...fromCalico]);
+    await lab.send(NO_POLICY);
+    await lab.expect([...open, ...fromCalico]);
+  });
+
+  it("guards the agent's own tunnel without a policy", async () => {
+    addOverlay(8472);
+    await lab.start([...OWN_VXLAN, NO_POLICY]);
+    lab.translate([`udp dport 30001 dnat ip to ${elm}:4789`]);
+    await lab.expect([
+      [elm, oak, 4789, "delivered"],
+      [outside, oak, 4789, "dropped"],
+      [outside, oak, 30_001, "dropped"],
+      [outside, oak, 8472, "delivered"],
+    ]);
+  });
+
+  it("applies a host endpoint's rules to a tunnel packet that the guard only counts", async () => {
+    addOverlay(8472);
+    const closed = profile("host", [], [rule("allow")]);
+    await lab.start([closed, hostEndpoint("eth0", { name: "eth0", profile_ids: ["host"] }), ...NODES, NO_POLICY]);
+    await lab.expect([[outside, oak, 8472, "dropped"]]);
   });
 
   it("lets only peers reach a device if another program sets the priority of incoming packets", async () => {

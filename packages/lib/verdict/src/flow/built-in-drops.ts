@@ -51,7 +51,8 @@ const TABLE = {
       "If the pod routes for other addresses, route them to the pod on its node, or masquerade them in the pod. The annotation allowedSourcePrefixes has no effect on a bridge.",
   },
   "bridge-link-local": {
-    drops: "link-local packets from a bridged pod whose egress a policy selects",
+    drops:
+      "link-local packets from a bridged pod whose egress a policy selects, or whose address is not that of its MAC address",
     isUnrecorded: true,
   },
   "bridge-destination": {
@@ -91,6 +92,27 @@ const TABLE = {
 
 /** The name of a built-in drop, as it appears in metrics, flows and `status`. */
 export type DropName = keyof typeof TABLE;
+
+/** The built-in drops that only guard policy. See policy-guards.ts. */
+export const POLICY_GUARDS = [
+  "unknown-pod",
+  "spoofed-source",
+  "foreign-flow",
+  "spoofed-mac",
+  "address-claim",
+  "router-message",
+  "bridge-source",
+  "bridge-link-local",
+  "bridge-destination",
+  "non-ip-frame",
+  "reserved-mac",
+  "outside-source",
+  "tunnel-not-peer",
+  "tunnel-from-workload",
+  "tunnel-transit",
+] as const;
+
+export type GuardName = (typeof POLICY_GUARDS)[number];
 
 /** Every built-in drop. */
 export const BUILT_IN_DROPS: Readonly<Record<DropName, BuiltInDropInfo>> = TABLE;

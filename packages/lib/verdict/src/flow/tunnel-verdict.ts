@@ -56,6 +56,12 @@ export function trafficOf(hop: Hop): TunnelTraffic | undefined {
   return devicesOf(hop)[0] ?? standardTunnels(hop.settings).find((traffic) => carries(traffic, hop));
 }
 
+/** Returns true if the hop's packet is of a kind that one of the agent's own tunnel devices receives. */
+export function isOwnTunnelTraffic(state: TunnelInputs, hop: Hop): boolean {
+  const traffic = trafficOf(hop);
+  return traffic !== undefined && hasDevice(state, hop, traffic);
+}
+
 function devicesOf(hop: Hop): TunnelDevice[] {
   const { ipVersion } = hop.packet;
   const devices = hop.kernel?.tunnelDevices ?? [];

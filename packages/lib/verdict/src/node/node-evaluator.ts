@@ -13,11 +13,13 @@ import type { KernelTunnels } from "../flow/kernel-tunnels.ts";
 import type { EvaluatedRules, RuleContext } from "../flow/match-rule.ts";
 import type { NodeSettings } from "../flow/node-settings.ts";
 import type { Packet } from "../flow/packet.ts";
-import { trafficOf, tunnelDrop, type TunnelInputs } from "../flow/tunnel-verdict.ts";
+import { type GuardSettings, guardsOnlyCount, isCalicoInterface } from "../flow/policy-guards.ts";
+import { isOwnTunnelTraffic, trafficOf, tunnelDrop, type TunnelInputs } from "../flow/tunnel-verdict.ts";
 import { findReplacedPolicies } from "../flow/what-if.ts";
 
-export { BUILT_IN_DROPS, type DropName } from "../flow/built-in-drops.ts";
+export { BUILT_IN_DROPS, type DropName, type GuardName, POLICY_GUARDS } from "../flow/built-in-drops.ts";
 export { decidedBy } from "../flow/decided-by.ts";
+export { calicoPrefixes, guardsOnlyCount, isCalicoInterface } from "../flow/policy-guards.ts";
 export { ruleLabel } from "../flow/rule-label.ts";
 export type { TunnelDevice } from "../flow/kernel-tunnels.ts";
 export type { IpSetLookup } from "../flow/match-rule.ts";
@@ -33,7 +35,7 @@ export interface NodeFacts extends Omit<KernelTunnels, "isNode"> {
   readonly ruleLists: readonly DataplaneProfile[];
   /** The interface through which the node sends to itself. */
   readonly loopback: NodeInterface;
-  readonly settings: NodeSettings;
+  readonly settings: NodeSettings & GuardSettings;
 }
 
 /** The interface through which a packet enters or leaves a node. */
@@ -207,7 +209,7 @@ export class NodeEvaluator {
     // An early allow skips only the remaining ingress policy of the host endpoint.
     const early = (from.workload ? undefined : host(from, "ingress", "untracked")) ?? host(from, "ingress", "pre-dnat");
     yield early;
-    const dropped = tunnelDrop(state, hop);
+    const dropped = this.#guardsTunnel(hop, from) ? tunnelDrop(state, hop) : undefined;
     if (dropped !== undefined)
       yield builtIn("deny", `Drop ${to ? `${trafficOf(hop)?.type} packets on their way to a node` : dropped}`);
     if (to !== undefined) {
@@ -227,6 +229,14 @@ export class NodeEvaluator {
       if (settings.DefaultEndpointToHostAction === "DROP")
         yield builtIn("deny", "Configured DefaultEndpointToHostAction");
     }
+  }
+
+  /** Returns false if the tunnel guard only counts the hop's packet. */
+  #guardsTunnel(hop: Hop, { workload }: NodeInterface): boolean {
+    const { settings, state } = this.#facts;
+    if (!guardsOnlyCount(settings, state.allowsUnknownPods)) return true;
+    const isFromCalico = typeof workload === "object" && isCalicoInterface(settings, workload.endpoint.name);
+    return isFromCalico || isOwnTunnelTraffic(state, hop);
   }
 
   /** Returns true for the requests that a workload may send to its node whatever its policy. */

@@ -246,8 +246,10 @@ export class FixedChainsManager implements Manager {
         port: this.#config.VXLANPort,
         peers,
         isClosed: true,
+        isOwn: true,
       }));
-    if (ipip) own.push({ name: IPIP_DEVICE, type: "IPIP", protocol: 4, family: 4, peers: [], isClosed: true });
+    if (ipip)
+      own.push({ name: IPIP_DEVICE, type: "IPIP", protocol: 4, family: 4, peers: [], isClosed: true, isOwn: true });
     const others = this.#devices.filter((device) => !own.some(({ name }) => name === device.name));
     return [...own, ...others.map((device) => ({ ...device, isClosed: this.#hasUnknownPods }))];
   }

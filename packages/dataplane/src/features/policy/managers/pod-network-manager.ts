@@ -3,6 +3,8 @@ import { isStaged } from "@bulrush/calc/id-text";
 import type { Direction } from "@bulrush/model";
 import type { ChainState } from "@bulrush/nftables";
 import type { DataplaneProfile, ToDataplane } from "@bulrush/proto";
+import { guardsOnlyCount } from "@bulrush/verdict/node";
+import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { DesiredTable } from "../../../kernel/nftables/desired-table.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import {
@@ -84,6 +86,7 @@ interface Port {
 export class PodNetworkManager implements Manager {
   readonly bridgeTable: DesiredTable = new DesiredTable("bridge", BRIDGE_TABLE, { onDemand: true });
   readonly onTopologyChange: Listeners<PodTopology> = new Listeners();
+  readonly #config: DataplaneConfig;
   readonly #tables: DesiredTables;
   readonly #endpoints: WorkloadEndpoints;
   readonly #profiles = new Map<string, DataplaneProfile>();
@@ -94,8 +97,11 @@ export class PodNetworkManager implements Manager {
   /** The input from which `#sharedChains` was rendered; `undefined` while the node needs no bridge table. */
   #podBridges: PodBridges | undefined;
   #isBridgeTableStale = false;
+  /** Whether the registered chains of the bridge table only count. */
+  #guardsOnlyCount = false;
 
-  constructor(tables: DesiredTables, endpoints: WorkloadEndpoints) {
+  constructor(config: DataplaneConfig, tables: DesiredTables, endpoints: WorkloadEndpoints) {
+    this.#config = config;
     this.#tables = tables;
     this.#endpoints = endpoints;
     this.setFloodingPorts([]);
@@ -184,8 +190,11 @@ export class PodNetworkManager implements Manager {
     if (!this.#isBridgeTableStale) return;
     this.#isBridgeTableStale = false;
     const pods = this.#endpoints.bridged();
+    const onlyCounted = this.#guardsOnlyCount;
+    this.#guardsOnlyCount = guardsOnlyCount(this.#config, this.#endpoints.allowsUnknownPods);
+    const haveGuardsChanged = this.#guardsOnlyCount !== onlyCounted;
     this.#updateSharedChains(pods.length + this.#network.bridges.length > 0);
-    if (this.#updatePorts(pods)) this.#updatePortIndex(pods);
+    if (this.#updatePorts(pods, haveGuardsChanged)) this.#updatePortIndex(pods);
     this.#updateUnknownSources();
   }
 
@@ -207,8 +216,8 @@ export class PodNetworkManager implements Manager {
 
   #updateSharedChains(isNeeded: boolean): void {
     const { allocation, bridgeSubnets, gatewayMacs, gateways } = this.#network;
-    const { allowsUnknownPods } = this.#endpoints;
-    const podBridges = isNeeded ? { allocation, allowsUnknownPods, bridgeSubnets, gatewayMacs, gateways } : undefined;
+    const mode = { allowsUnknownPods: this.#endpoints.allowsUnknownPods, guardsOnlyCount: this.#guardsOnlyCount };
+    const podBridges = isNeeded ? { ...mode, allocation, bridgeSubnets, gatewayMacs, gateways } : undefined;
     if (isDeepStrictEqual(podBridges, this.#podBridges)) return;
     this.#podBridges = podBridges;
     const table = this.bridgeTable;
@@ -224,13 +233,13 @@ export class PodNetworkManager implements Manager {
   }
 
   /** Renders the chains of only those ports that have changed. Returns whether any has. */
-  #updatePorts(pods: readonly BridgedWorkload[]): boolean {
+  #updatePorts(pods: readonly BridgedWorkload[], haveGuardsChanged: boolean): boolean {
     const table = this.bridgeTable;
     const current = new Set(pods);
     // Two pods may claim one port for a moment. Its chains are then those of the last.
     const changedNames = new Set<string>();
     for (const [pod, { chains }] of this.#ports) {
-      if (current.has(pod)) continue;
+      if (current.has(pod) && !haveGuardsChanged) continue;
       for (const { name } of chains) table.unregisterChain(name);
       this.#ports.delete(pod);
       changedNames.add(pod.endpoint.name);
@@ -240,7 +249,7 @@ export class PodNetworkManager implements Manager {
       const wasOpen = this.#ports.get(pod)?.isOpen;
       const isSame = wasOpen?.ingress === isOpen.ingress && wasOpen.egress === isOpen.egress;
       if (isSame && !changedNames.has(pod.endpoint.name)) continue;
-      const chains = renderPortChains(pod, isOpen);
+      const chains = renderPortChains(pod, isOpen, this.#guardsOnlyCount);
       const guard = dropOnFailure(describeWorkload(pod));
       for (const chain of chains) table.registerChain(chain.name, () => chain, guard);
       this.#ports.set(pod, { isOpen, chains });
@@ -255,7 +264,7 @@ export class PodNetworkManager implements Manager {
     for (const [family, table] of this.#tables)
       table.replaceSet(POD_SETS.subnets, addressKey(family), true, setElements(subnets, family));
     const restricted = pods.filter((pod) => this.#ports.get(pod)?.isOpen.egress !== true);
-    const { chain, maps, sets } = renderPortIndex(pods, restricted);
+    const { chain, maps, sets } = renderPortIndex(pods, restricted, this.#guardsOnlyCount);
     this.bridgeTable.registerChain(chain.name, () => chain);
     for (const { elements, key, set } of sets) this.bridgeTable.replaceSet(set, key, false, elements);
     for (const map of maps) this.bridgeTable.registerMap(map);

@@ -1,5 +1,8 @@
 import { compareStrings } from "@bulrush/base";
 import { type Family, familyOf } from "@bulrush/ip";
+import type { ToDataplane } from "@bulrush/proto";
+import { guardsOnlyCount, isCalicoInterface } from "@bulrush/verdict/node";
+import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { type LocalWorkload, routedNets, type WorkloadEndpoints } from "../../../core/workload-endpoints.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { podSourcesChain, podSourcesChainName, podSourcesMap } from "../render/raw-chains.ts";
@@ -13,17 +16,23 @@ import { dropOnFailure } from "./render-guard.ts";
  * Invariant: `#registered` lists the interfaces that have a chain.
  */
 export class PodSourcesManager implements Manager {
+  readonly #config: DataplaneConfig;
   readonly #tables: DesiredTables;
   readonly #endpoints: WorkloadEndpoints;
   readonly #dirty = new Set<string>();
   readonly #registered = new Set<string>();
 
   /** `tables` has only the IP families that need the chains. */
-  constructor(tables: DesiredTables, endpoints: WorkloadEndpoints) {
+  constructor(config: DataplaneConfig, tables: DesiredTables, endpoints: WorkloadEndpoints) {
+    this.#config = config;
     this.#tables = tables;
     this.#endpoints = endpoints;
     this.#registerMap();
     if (tables.size > 0) endpoints.onInterfaceChange.add((name) => this.#dirty.add(name));
+  }
+
+  onUpdate(message: ToDataplane): void {
+    if (message.msg === "UnknownPodsUpdate") for (const name of this.#registered) this.#dirty.add(name);
   }
 
   completeDeferredWork(): void {
@@ -38,10 +47,18 @@ export class PodSourcesManager implements Manager {
     if (owner === undefined) this.#registered.delete(name);
     else this.#registered.add(name);
     const chainName = podSourcesChainName(name);
-    const guard = dropOnFailure(`source check of interface ${name}`);
+    const onlyCounts =
+      guardsOnlyCount(this.#config, this.#endpoints.allowsUnknownPods) && !isCalicoInterface(this.#config, name);
+    const object = `source check of interface ${name}`;
+    const guard = onlyCounts ? { object, fallback: [] } : dropOnFailure(object);
     for (const [family, table] of this.#tables)
       if (owner === undefined) table.unregisterChain(chainName);
-      else table.registerChain(chainName, () => podSourcesChain(name, sourcesOf(owner, family), family), guard);
+      else
+        table.registerChain(
+          chainName,
+          () => podSourcesChain(name, sourcesOf(owner, family), family, onlyCounts),
+          guard,
+        );
   }
 
   #registerMap(): void {

@@ -1,4 +1,5 @@
 import type { ToDataplane } from "@bulrush/proto";
+import { guardsOnlyCount } from "@bulrush/verdict/node";
 import { hasFib } from "../../../config/kernel-features.ts";
 import type { Host } from "../../../core/reconciler.ts";
 import { type ChainFailure, DesiredTable } from "../../../kernel/nftables/desired-table.ts";
@@ -57,7 +58,7 @@ export class RulesetManagers implements Manager {
       log("error", "Ignoring invalid IP set member", { set, member }),
     );
     this.#arp = new ArpManager(endpoints);
-    this.pods = new PodNetworkManager(this.tables, endpoints);
+    this.pods = new PodNetworkManager(config, this.tables, endpoints);
     this.dropChains = dropChains(config);
     for (const table of this.allTables) {
       table.missingFeatures = config.missingFeatures;
@@ -73,6 +74,7 @@ export class RulesetManagers implements Manager {
       ...this.pods.topology,
       ...workloads.topology,
       allowsUnknownPods: endpoints.allowsUnknownPods,
+      guardsOnlyCount: guardsOnlyCount(config, endpoints.allowsUnknownPods),
       hostEndpoints: hasInterfaces(this.hostEndpoints.match),
       packetRates: packetRates.isPresent,
       dscp: { ...dscp.present },
@@ -85,7 +87,7 @@ export class RulesetManagers implements Manager {
       this.pods,
       this.hostEndpoints,
       workloads,
-      new PodSourcesManager(withoutFib, endpoints),
+      new PodSourcesManager(config, withoutFib, endpoints),
       packetRates,
       dscp,
       this.fixed,

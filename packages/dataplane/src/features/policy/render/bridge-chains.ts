@@ -13,6 +13,8 @@
  * Policy cannot name a pod by a multicast, broadcast or link-local address. Such traffic therefore passes only from a pod
  * whose egress is open to a pod whose ingress is open. The ports of bridges without pods skip every rule.
  *
+ * While policy guards only count, only packet rate limits and the admin-down state drop frames here.
+ *
  * Rules match `ether type` and not `meta protocol`, which looks through a VLAN tag. br_netfilter skips tagged frames,
  * so they must be dropped here.
  */
@@ -27,10 +29,11 @@ import type {
   Statement,
   VerdictMapState,
 } from "@bulrush/nftables";
+import type { GuardName } from "@bulrush/verdict/node";
 import { addressesOf, type BridgedWorkload, linkLocalOf } from "../../../core/workload-endpoints.ts";
 import { gotoVerdict } from "./dispatch.ts";
 import { chain, commented, HOOK_CHAIN, layered, rule } from "./layer.ts";
-import { dropAs } from "./named-drop.ts";
+import { countAs, dropAs } from "./named-drop.ts";
 import { endpointChain } from "./names.ts";
 import { renderPacketRate } from "./packet-rates.ts";
 import { qosLimits } from "./qos-rules.ts";
@@ -122,13 +125,9 @@ export const DHCP_REQUEST: readonly Statement[] = [
 const FROM_NEW_VETH = [inInterfaces("veth"), notInSet(meta("iifname"), PORT_SETS.others)];
 const TO_NEW_VETH = [outInterfaces("veth"), notInSet(meta("oifname"), PORT_SETS.others)];
 const ALLOW = [verdict(ACCEPT)];
-const FALSE_CLAIM = dropAs("address-claim");
-const ROUTER_MESSAGE = commented(
-  "Router message from a pod",
-  IPV6,
-  ...icmpv6Types(ROUTER_ICMPV6),
-  ...dropAs("router-message"),
-);
+
+/** Returns the statements that end the rule of a policy guard: `dropAs` or `countAs`. */
+type GuardAs = (name: GuardName) => Statement[];
 
 /** The objects of the bridge table that have an element for each pod. */
 interface PortIndex {
@@ -144,10 +143,15 @@ export interface PodBridges {
   readonly allocation: readonly string[];
   readonly bridgeSubnets: readonly string[];
   readonly allowsUnknownPods: boolean;
+  readonly guardsOnlyCount: boolean;
 }
 
 /** Renders the objects that list the known pods. `restricted` lists those whose egress is not open. */
-export function renderPortIndex(pods: readonly BridgedWorkload[], restricted: readonly BridgedWorkload[]): PortIndex {
+export function renderPortIndex(
+  pods: readonly BridgedWorkload[],
+  restricted: readonly BridgedWorkload[],
+  guardsOnlyCount: boolean,
+): PortIndex {
   const addresses = pods.flatMap((pod) => [...addressesOf(pod.endpoint), linkLocalOf(pod)]);
   const macOf = ({ attachment }: BridgedWorkload): string => attachment.mac;
   const portMap = (name: string, direction: Direction): VerdictMapState => ({
@@ -156,7 +160,7 @@ export function renderPortIndex(pods: readonly BridgedWorkload[], restricted: re
     elements: new Map(pods.map((pod) => [pod.endpoint.name, gotoVerdict(portChainName(pod, direction))])),
   });
   return {
-    chain: chain(LAYER, ADVERTISED, denyAdvertisements(addresses)),
+    chain: chain(LAYER, ADVERTISED, denyAdvertisements(addresses, guardOf(guardsOnlyCount))),
     sets: [
       { ...KNOWN.ipv4, key: "ipv4_addr", elements: ipv4(addresses) },
       { ...KNOWN.ipv6, key: "ipv6_addr", elements: ipv6(addresses) },
@@ -168,30 +172,36 @@ export function renderPortIndex(pods: readonly BridgedWorkload[], restricted: re
 }
 
 /** Renders the chains of a pod's port. A direction is open if no policy or profile restricts it. */
-export function renderPortChains(pod: BridgedWorkload, isOpen: Readonly<Record<Direction, boolean>>): ChainState[] {
+export function renderPortChains(
+  pod: BridgedWorkload,
+  isOpen: Readonly<Record<Direction, boolean>>,
+  guardsOnlyCount: boolean,
+): ChainState[] {
+  const guardAs = guardOf(guardsOnlyCount);
   return [
-    ...portChains(pod, "egress", fromPodRules(pod, isOpen.egress)),
-    ...portChains(pod, "ingress", toPodRules(pod, isOpen.ingress)),
+    ...portChains(pod, "egress", fromPodRules(pod, isOpen.egress, guardAs), guardAs),
+    ...portChains(pod, "ingress", toPodRules(pod, isOpen.ingress), guardAs),
   ];
 }
 
 /** Renders the chains that belong to no pod, including the base chains. */
 export function renderSharedChains(podBridges: PodBridges): ChainState[] {
   const { gatewayMacs, gateways } = podBridges;
+  const guardAs = guardOf(podBridges.guardsOnlyCount);
   const fromPort = rule({ kind: "vmap", key: meta("iifname"), map: FROM_PORT });
   const toPort = rule({ kind: "vmap", key: meta("oifname"), map: TO_PORT });
   const toUnknown = goto(layered(LAYER, TO_UNKNOWN));
   const fromUnknown = goto(layered(LAYER, FROM_UNKNOWN));
-  // The chain of a pod's bridge port always ends in a verdict, so the rules after the verdict map lookup apply only
+  // The chain of a pod's bridge port never returns here, so the rules after the verdict map lookup apply only
   // to ports without an endpoint.
   return [
     baseChain("prerouting", [
       rule(inSet(meta("iifname"), PORT_SETS.foreign), ...ALLOW),
-      ...denyClaims(ipv4(gateways), ipv6(gateways)),
-      ...denyAdvertisements(gateways),
+      ...denyClaims(ipv4(gateways), ipv6(gateways), guardAs),
+      ...denyAdvertisements(gateways, guardAs),
       fromPort,
-      ...whenOneOf([], "ether saddr", KNOWN.macs, dropAs("spoofed-mac")),
-      ...denyClaims(KNOWN.ipv4, KNOWN.ipv6),
+      ...whenOneOf([], "ether saddr", KNOWN.macs, guardAs("spoofed-mac")),
+      ...denyClaims(KNOWN.ipv4, KNOWN.ipv6, guardAs),
       rule(...ADVERTISEMENT, jump(layered(LAYER, ADVERTISED))),
       rule(inSet(meta("iifname"), PORT_SETS.pods), fromUnknown),
       // The destination shows that a new port is on a pod bridge. Its other IP packets meet the IP hooks.
@@ -200,7 +210,7 @@ export function renderSharedChains(podBridges: PodBridges): ChainState[] {
       rule(
         ...FROM_NEW_VETH,
         match(payload("ether type"), "!=", { kind: "anonymous", elements: ["ip", "ip6", "arp"] }),
-        ...dropAs("non-ip-frame"),
+        ...guardAs("non-ip-frame"),
       ),
     ]),
     baseChain("postrouting", [
@@ -209,10 +219,10 @@ export function renderSharedChains(podBridges: PodBridges): ChainState[] {
       rule(inSet(meta("oifname"), PORT_SETS.pods), toUnknown),
       // The source shows that a new port is on a pod bridge.
       ...whenOneOf(TO_NEW_VETH, "ether saddr", KNOWN.macs, [toUnknown]),
-      ...denyDestinations(),
+      ...denyDestinations(guardAs),
     ]),
-    ...unknownPortChains(podBridges),
-    openPortChain(),
+    ...unknownPortChains(podBridges, guardAs),
+    openPortChain(guardAs),
   ];
 }
 
@@ -220,10 +230,10 @@ export function renderSharedChains(podBridges: PodBridges): ChainState[] {
  * Renders the chain that admits multicast, broadcast and link-local traffic to a pod whose ingress is open. The hook
  * does not know the input port, so it recognizes restricted senders by their MAC addresses.
  */
-function openPortChain(): ChainState {
+function openPortChain(guardAs: GuardAs): ChainState {
   return chain(LAYER, TO_OPEN, [
     ...whenOneOf([], "ether saddr", KNOWN.restrictedMacs, [verdict(RETURN)]),
-    ROUTER_MESSAGE,
+    denyRouterMessages(guardAs),
     rule(IPV4, inNet(payload("ip daddr"), "224.0.0.0/4"), ...ALLOW),
     rule(IPV4, equals(payload("ether daddr"), "ff:ff:ff:ff:ff:ff"), ...ALLOW),
     ...ON_LINK.map((net) => rule(IPV6, inNet(payload("ip6 daddr"), net), ...ALLOW)),
@@ -231,20 +241,20 @@ function openPortChain(): ChainState {
 }
 
 /** Renders the chains of the ports whose pod is not known. Claims of other pods' addresses are already dropped. */
-function unknownPortChains(podBridges: PodBridges): ChainState[] {
+function unknownPortChains(podBridges: PodBridges, guardAs: GuardAs): ChainState[] {
   const { allocation, allowsUnknownPods, gatewayMacs } = podBridges;
   const discovery = [rule(ARP, ...ALLOW), rule(...NEIGHBOR_DISCOVERY, ...ALLOW)];
-  const deny = commented("Unknown pod", ...dropAs("unknown-pod"));
-  const otherSources = allowsUnknownPods ? checkUnknownSources(podBridges) : [deny];
-  const otherDestinations = allowsUnknownPods ? [...denyDestinations(), rule(...ALLOW)] : [deny];
+  const deny = commented("Unknown pod", ...guardAs("unknown-pod"));
+  const otherSources = allowsUnknownPods ? checkUnknownSources(podBridges, guardAs) : [deny];
+  const otherDestinations = allowsUnknownPods ? [...denyDestinations(guardAs), rule(...ALLOW)] : [deny];
   return [
     chain(LAYER, FROM_UNKNOWN, [
-      ...whenOneOf([], "ether saddr", gatewayMacs, dropAs("spoofed-mac")),
-      ROUTER_MESSAGE,
-      ...denyClaimsOutside(allocation),
+      ...whenOneOf([], "ether saddr", gatewayMacs, guardAs("spoofed-mac")),
+      denyRouterMessages(guardAs),
+      ...denyClaimsOutside(allocation, guardAs),
       ...discovery,
       rule(IPV4, ...DHCP_REQUEST, ...ALLOW),
-      rule(inSet(meta("iifname"), PORT_SETS.flooding), ...dropAs("unknown-pod")),
+      rule(inSet(meta("iifname"), PORT_SETS.flooding), ...guardAs("unknown-pod")),
       rule(IPV4, inSet(payload("ip saddr"), PORT_SETS.cidrs[4]), ...ALLOW),
       rule(IPV6, inSet(payload("ip6 saddr"), PORT_SETS.cidrs[6]), ...ALLOW),
       ...otherSources,
@@ -258,7 +268,7 @@ function unknownPortChains(podBridges: PodBridges): ChainState[] {
 }
 
 /** Renders the source check of an unknown pod that is allowed, for the addresses outside the known pod ranges. */
-function checkUnknownSources({ allocation, bridgeSubnets }: PodBridges): RuleState[] {
+function checkUnknownSources({ allocation, bridgeSubnets }: PodBridges, guardAs: GuardAs): RuleState[] {
   const rules = ON_LINK.map((net) =>
     rule(IPV6, inNet(payload("ip6 saddr"), LINK_LOCAL), inNet(payload("ip6 daddr"), net), ...ALLOW),
   );
@@ -269,14 +279,14 @@ function checkUnknownSources({ allocation, bridgeSubnets }: PodBridges): RuleSta
     pushAll(rules, allowNets(IPV4, "ip saddr", ipv4(bridgeSubnets)));
     pushAll(rules, allowNets(IPV6, "ip6 saddr", ipv6(bridgeSubnets)));
   }
-  return [...rules, commented("Not a pod address", ...dropAs("bridge-source"))];
+  return [...rules, commented("Not a pod address", ...guardAs("bridge-source"))];
 }
 
 /** Drops the copies of frames for known pods that a bridge floods to other ports. */
-function denyDestinations(): RuleState[] {
+function denyDestinations(guardAs: GuardAs): RuleState[] {
   return [
-    ...whenOneOf([IPV4], "ip daddr", KNOWN.ipv4, dropAs("bridge-destination")),
-    ...whenOneOf([IPV6], "ip6 daddr", KNOWN.ipv6, dropAs("bridge-destination")),
+    ...whenOneOf([IPV4], "ip daddr", KNOWN.ipv4, guardAs("bridge-destination")),
+    ...whenOneOf([IPV6], "ip6 daddr", KNOWN.ipv6, guardAs("bridge-destination")),
   ];
 }
 
@@ -284,14 +294,18 @@ function denyDestinations(): RuleState[] {
  * Drops ARP and neighbor discovery that claims an address outside the given CIDRs, such as that of a router behind an
  * uplink. Renders nothing for an empty list. A host may always probe without an address.
  */
-function denyClaimsOutside(cidrs: readonly string[]): RuleState[] {
+function denyClaimsOutside(cidrs: readonly string[], guardAs: GuardAs): RuleState[] {
   if (cidrs.length === 0) return [];
   const outside = (field: PayloadField, nets: readonly string[]): Statement[] =>
     nets.map((net) => notInNet(payload(field), net));
   return [
-    rule(ARP, ...outside("arp saddr ip", [...ipv4(cidrs), "0.0.0.0/32"]), ...FALSE_CLAIM),
-    rule(...NEIGHBOR_DISCOVERY, ...outside("ip6 saddr", [...ipv6(cidrs), LINK_LOCAL, "::/128"]), ...FALSE_CLAIM),
-    rule(...ADVERTISEMENT, ...outside("icmpv6 taddr", ipv6(cidrs)), ...FALSE_CLAIM),
+    rule(ARP, ...outside("arp saddr ip", [...ipv4(cidrs), "0.0.0.0/32"]), ...guardAs("address-claim")),
+    rule(
+      ...NEIGHBOR_DISCOVERY,
+      ...outside("ip6 saddr", [...ipv6(cidrs), LINK_LOCAL, "::/128"]),
+      ...guardAs("address-claim"),
+    ),
+    rule(...ADVERTISEMENT, ...outside("icmpv6 taddr", ipv6(cidrs)), ...guardAs("address-claim")),
   ];
 }
 
@@ -299,7 +313,7 @@ function udpPorts(source: number, destination: number): Statement[] {
   return [isProtocol("udp"), isPort("src", source), isPort("dst", destination)];
 }
 
-function fromPodRules(pod: BridgedWorkload, isOpen: boolean): RuleState[] {
+function fromPodRules(pod: BridgedWorkload, isOpen: boolean, guardAs: GuardAs): RuleState[] {
   const podAddresses = addressesOf(pod.endpoint);
   const linkLocal = linkLocalOf(pod);
   const { subnets = [] } = pod;
@@ -307,19 +321,19 @@ function fromPodRules(pod: BridgedWorkload, isOpen: boolean): RuleState[] {
     commented(
       "Spoofed MAC address",
       match(payload("ether saddr"), "!=", { kind: "value", value: pod.attachment.mac }),
-      ...dropAs("spoofed-mac"),
+      ...guardAs("spoofed-mac"),
     ),
     ...whenOneOf([IPV4], "ip saddr", ipv4(podAddresses), ALLOW),
     ...whenOneOf([ARP], "arp saddr ip", ipv4(podAddresses), ALLOW),
     ...allowNets(IPV4, "ip saddr", ipv4(subnets)),
     // A router asks for its gateway from the source of its own packet, which may be its address in the subnet.
     ...allowNets(ARP, "arp saddr ip", ipv4(subnets)),
-    ROUTER_MESSAGE,
+    denyRouterMessages(guardAs),
     commented(
       "Advertisement of another address",
       ...ADVERTISEMENT,
       match(payload("icmpv6 taddr"), "!=", { kind: "anonymous", elements: [...ipv6(podAddresses), linkLocal] }),
-      ...FALSE_CLAIM,
+      ...guardAs("address-claim"),
     ),
     ...whenOneOf([IPV6], "ip6 saddr", ipv6(podAddresses), ALLOW),
     ...allowNets(IPV6, "ip6 saddr", ipv6(subnets)),
@@ -329,7 +343,7 @@ function fromPodRules(pod: BridgedWorkload, isOpen: boolean): RuleState[] {
     ...(isOpen ? ON_LINK : []).map((net) =>
       rule(IPV6, equals(payload("ip6 saddr"), linkLocal), inNet(payload("ip6 daddr"), net), ...ALLOW),
     ),
-    rule(IPV6, inNet(payload("ip6 saddr"), LINK_LOCAL), ...dropAs("bridge-link-local")),
+    rule(IPV6, inNet(payload("ip6 saddr"), LINK_LOCAL), ...guardAs("bridge-link-local")),
   ];
 }
 
@@ -351,7 +365,12 @@ function toPodRules({ endpoint, subnets = [] }: BridgedWorkload, isOpen: boolean
  * Renders the chains of a pod's bridge port. They also enforce the pod's packet rate limit and admin-down state,
  * because netfilter's IP hooks do not see the name of the bridge port.
  */
-function portChains(pod: BridgedWorkload, direction: Direction, rules: readonly RuleState[]): ChainState[] {
+function portChains(
+  pod: BridgedWorkload,
+  direction: Direction,
+  rules: readonly RuleState[],
+  guardAs: GuardAs,
+): ChainState[] {
   const { name, qos_controls, state } = pod.endpoint;
   const { packets } = qosLimits(qos_controls, direction);
   const rate = packets === undefined ? [] : [renderPacketRate(name, direction, packets)];
@@ -361,7 +380,7 @@ function portChains(pod: BridgedWorkload, direction: Direction, rules: readonly 
     ...rate,
     chain(LAYER, endpointChain("workload", direction, name), [
       ...(state === "active" ? active : []),
-      commented("Not an address of this pod", ...dropAs(state === "active" ? mismatch : "endpoint-down")),
+      commented("Not an address of this pod", ...(state === "active" ? guardAs(mismatch) : dropAs("endpoint-down"))),
     ]),
   ];
 }
@@ -370,18 +389,26 @@ function portChainName({ endpoint }: BridgedWorkload, direction: Direction): str
   return layered(LAYER, endpointChain("workload", direction, endpoint.name));
 }
 
+function guardOf(guardsOnlyCount: boolean): GuardAs {
+  return guardsOnlyCount ? countAs : dropAs;
+}
+
+function denyRouterMessages(guardAs: GuardAs): RuleState {
+  return commented("Router message from a pod", IPV6, ...icmpv6Types(ROUTER_ICMPV6), ...guardAs("router-message"));
+}
+
 /** Drops frames that use one of the addresses as their source or announce it by ARP. */
-function denyClaims(v4: Values, v6: Values): RuleState[] {
+function denyClaims(v4: Values, v6: Values, guardAs: GuardAs): RuleState[] {
   return [
-    ...whenOneOf([IPV4], "ip saddr", v4, FALSE_CLAIM),
-    ...whenOneOf([ARP], "arp saddr ip", v4, FALSE_CLAIM),
-    ...whenOneOf([IPV6], "ip6 saddr", v6, FALSE_CLAIM),
+    ...whenOneOf([IPV4], "ip saddr", v4, guardAs("address-claim")),
+    ...whenOneOf([ARP], "arp saddr ip", v4, guardAs("address-claim")),
+    ...whenOneOf([IPV6], "ip6 saddr", v6, guardAs("address-claim")),
   ];
 }
 
 /** Drops neighbor advertisements for the addresses. With a named set here, nft 1.0 could not load its own listing. */
-function denyAdvertisements(addresses: readonly string[]): RuleState[] {
-  return whenOneOf(ADVERTISEMENT, "icmpv6 taddr", ipv6(addresses), FALSE_CLAIM);
+function denyAdvertisements(addresses: readonly string[], guardAs: GuardAs): RuleState[] {
+  return whenOneOf(ADVERTISEMENT, "icmpv6 taddr", ipv6(addresses), guardAs("address-claim"));
 }
 
 /** Renders a rule that matches any of the values, or no rule for an empty list: anonymous sets cannot be empty. */

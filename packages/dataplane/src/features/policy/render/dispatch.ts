@@ -1,16 +1,16 @@
 import { memoize } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { ChainState, RuleState, Statement, Verdict, VerdictMapState } from "@bulrush/nftables";
+import { guardsOnlyCount } from "@bulrush/verdict/node";
 import { hasFib } from "../../../config/kernel-features.ts";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { decide } from "./decision-chains.ts";
 import { chain, commented, type Layer, layered, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
+import { calicoMatches, type Guard, guardRules } from "./policy-guard.ts";
 import { addressKey, equals, established, fibType, goto, hasBits, inNet, RETURN, verdict } from "./statements.ts";
 import { allow } from "./verdicts.ts";
 import { addressOn, interfaceOn, isForeign, isPodBridge, type PacketSide } from "./workload-match.ts";
-
-const DENY_UNKNOWN = dropAs("unknown-pod", "deny");
 
 /** A dispatch chain and its verdict map. They have the same name. */
 export interface Dispatch {
@@ -67,15 +67,22 @@ export function workloadDispatch(
   const passesGroups = side === "out" && !config.missingFeatures.has("bridge");
   const groups = passesGroups ? groupDestinations(config, family) : [];
   const toGroups = groups.map((group) => rule(isPodBridge(side), group, verdict(RETURN)));
+  const alwaysDrops = [...calicoMatches("in", config), ...calicoMatches("out", config)];
+  const guard = (check: Guard): RuleState[] =>
+    guardRules({ ...check, alwaysDrops }, guardsOnlyCount(config, allowsUnknownPods));
+  const isForeignFlow = hasBits("mark", config.marks.foreign);
+  const unknownPods = allowsUnknownPods
+    ? [...guard(foreignAddressCheck(side)), ...allowUnknownPods(config)]
+    : [commented("Unknown interface", ...dropAs("unknown-pod", "deny"))];
   return {
     chain: chain("filter", name, [
-      commented("Connection of another network", hasBits("mark", config.marks.foreign), ...dropAs("foreign-flow")),
+      ...guard({ name: "foreign-flow", comment: "Connection of another network", matches: [isForeignFlow] }),
       lookup("filter", name, side),
       ...(byAddress.size > 0 ? [lookupBridged, ...toGroups] : []),
       ...bySubnet.map(({ bridge, cidr, target }) =>
         rule(equals(interfaceOn(side), bridge), inNet(addressOn(side, family), cidr), goto(layered("filter", target))),
       ),
-      ...(allowsUnknownPods ? allowUnknownPods(side, config) : [commented("Unknown interface", ...DENY_UNKNOWN)]),
+      ...unknownPods,
     ]),
     maps: [dispatchMap("filter", name, byInterface), bridged],
   };
@@ -89,11 +96,14 @@ function groupDestinations({ missingFeatures }: DataplaneConfig, family: Family)
   return [inNet(destination, "224.0.0.0/4"), equals(destination, "255.255.255.255")];
 }
 
+/** Returns the source check of other programs' networks, such as Docker's. */
+function foreignAddressCheck(side: PacketSide): Guard {
+  return { name: "unknown-pod", action: "deny", comment: "Pod address on another network", matches: [isForeign(side)] };
+}
+
 /** Renders the rules that treat an unknown pod like a pod that no policy selects. */
-function allowUnknownPods(side: PacketSide, config: DataplaneConfig): RuleState[] {
+function allowUnknownPods(config: DataplaneConfig): RuleState[] {
   return [
-    // This is the source check of other programs' networks, such as Docker's.
-    commented("Pod address on another network", isForeign(side), ...DENY_UNKNOWN),
     rule(established(), ...allow("filter", config)),
     commented("Unknown pod in a cluster without policy", decide("filter", "accepted")),
   ];

@@ -6,28 +6,36 @@
  * The chain's counter outlives changes to the rules that lead to it, and is read without listing the table. Accepted
  * packets never get there.
  */
-import type { ChainState, Statement } from "@bulrush/nftables";
-import { BUILT_IN_DROPS, type DropName } from "@bulrush/verdict/node";
+import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
+import { BUILT_IN_DROPS, type DropName, type GuardName, POLICY_GUARDS } from "@bulrush/verdict/node";
+import type { FlowSource } from "../../../api/flow-record.ts";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { flowLogRules } from "./flow-log-rule.ts";
 import { rule } from "./layer.ts";
-import { COUNTER, DROP, goto, RETURN, verdict } from "./statements.ts";
+import { COUNTER, DROP, goto, jump, RETURN, verdict } from "./statements.ts";
 import { deny, denyImmediately, REJECT } from "./verdicts.ts";
 
 /**
  * How the packet is stopped. `deny` and `refuse` follow `NftablesFilterDenyAction`, as {@link deny} in filter and
  * {@link denyImmediately} do. `reset` asks `cali-reject` for a TCP reset, by the drop mark without the accept mark.
  */
-type Action = "drop" | "reject" | "deny" | "refuse" | "reset";
+export type Action = "drop" | "reject" | "deny" | "refuse" | "reset";
 
 /** The chain in which a built-in drop ends. Its last rule has the counter. */
 export interface DropChain extends ChainState {
   readonly drop: DropName;
+  /** True for the chain of a policy guard that lets its packets pass. */
+  readonly onlyCounts?: boolean;
 }
 
 /** Returns the statements that end the rule of a built-in drop. Its table needs the matching {@link DropChain}. */
 export function dropAs(name: DropName, action: Action = "drop"): Statement[] {
   return [COUNTER, goto(`cali-${action}-${name}`)];
+}
+
+/** Returns the statements that end the rule of a policy guard that only counts. The packet continues with the next rule. */
+export function countAs(name: GuardName): Statement[] {
+  return [COUNTER, jump(`cali-count-${name}`)];
 }
 
 /** Renders a chain that does not sample packets, for a table that is written without the dataplane's settings. */
@@ -45,11 +53,20 @@ export function dropChains(config: DataplaneConfig): DropChain[] {
     refuse: denyImmediately(config),
     reset: [COUNTER, { kind: "set-mark", mask: accept + mark, value: mark }, verdict(RETURN)],
   };
-  return (Object.keys(BUILT_IN_DROPS) as DropName[]).flatMap((drop) => {
-    const source = { verdict: "deny", direction: "ingress", tier: "", policy: "", rule: drop } as const;
-    const sample = BUILT_IN_DROPS[drop].isUnrecorded ? [] : flowLogRules([], source, config);
+  const dropping = (Object.keys(BUILT_IN_DROPS) as DropName[]).flatMap((drop) => {
+    const sample = sampleRules(drop, "deny", config);
     return (Object.keys(ends) as Action[])
       .map((action) => dropChain(drop, action, ends[action]))
       .map((chain) => ({ ...chain, rules: [...sample, ...chain.rules] }));
   });
+  const counting = POLICY_GUARDS.map((drop): DropChain => {
+    const rules = [...sampleRules(drop, "log", config), rule(COUNTER)];
+    return { drop, name: `cali-count-${drop}`, rules, onlyCounts: true };
+  });
+  return [...dropping, ...counting];
+}
+
+function sampleRules(drop: DropName, outcome: FlowSource["verdict"], config: DataplaneConfig): RuleState[] {
+  if (BUILT_IN_DROPS[drop].isUnrecorded) return [];
+  return flowLogRules([], { verdict: outcome, direction: "ingress", tier: "", policy: "", rule: drop }, config);
 }

@@ -1,6 +1,7 @@
 import { pushAll } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
-import type { ChainState, RuleState, VerdictMapState } from "@bulrush/nftables";
+import type { ChainState, RuleState, Statement, VerdictMapState } from "@bulrush/nftables";
+import type { GuardName } from "@bulrush/verdict/node";
 import { hasFib } from "../../../config/kernel-features.ts";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { gotoVerdict } from "./dispatch.ts";
@@ -8,6 +9,7 @@ import { SKIP_RELAYED } from "./ipvs-chains.ts";
 import { chain, commented, layered, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
 import { endpointChain } from "./names.ts";
+import { calicoMatches, guardRules } from "./policy-guard.ts";
 import type { SetLookup } from "./set-shape.ts";
 import {
   ACCEPT,
@@ -28,12 +30,13 @@ import {
   verdict,
 } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
-import { vxlanUntracked } from "./tunnel-rules.ts";
+import { ownTunnelMatches, vxlanUntracked } from "./tunnel-rules.ts";
 import { FROM_UNCLASSIFIED_VETH, isForeign, isPodBridge, POD_SETS, workloadMatches } from "./workload-match.ts";
 
 const LAYER = "raw";
 const FROM_WORKLOAD = "cali-from-wl";
 const POD_SOURCES = layered(LAYER, "cali-pod-sources");
+const TO_LOOPBACK = inNet(address("dst", 4), "127.0.0.0/8");
 /** Matches the group addresses that a bridge does not forward (IEEE 802.1Q, table 8-1), such as that of LLDP. */
 const TO_RESERVED_MAC = match(payload("ether daddr"), "==", {
   kind: "anonymous",
@@ -52,24 +55,23 @@ export function rawPreroutingChain(
 ): ChainState {
   const { accept, all } = config.marks;
   const rules = [rule(clearMark(all)), ...(topology.vxlan[family] ? vxlanUntracked("src", config, family, sets) : [])];
+  // The guard of the agent's own tunnels cannot tell such a veth from a peer.
+  const alwaysDrops = ownTunnelMatches(config, topology, family);
+  const guardVeths = (name: GuardName, comment: string, further: Statement): RuleState[] => {
+    const matches = [...FROM_UNCLASSIFIED_VETH, further];
+    return guardRules({ name, comment, matches, alwaysDrops }, topology.guardsOnlyCount);
+  };
   // These frames skip the bridge table, and arrive here from the port instead of the bridge, so no policy would apply.
-  if (topology.podBridges)
-    rules.push(
-      commented("Reserved MAC address", ...FROM_UNCLASSIFIED_VETH, TO_RESERVED_MAC, ...dropAs("reserved-mac")),
-    );
+  if (topology.podBridges) pushAll(rules, guardVeths("reserved-mac", "Reserved MAC address", TO_RESERVED_MAC));
   for (const from of workloadMatches("in", config, topology, family))
     rules.push(rule(...from, goto(layered(LAYER, FROM_WORKLOAD))));
   // Until the agent discovers a pod of the ptp CNI plugin, only the source address identifies the pod's packets. Drop
   // spoofed packets from such veths, which would otherwise bypass policy.
   if (topology.discoveredPods && hasFib(config.missingFeatures, family))
-    rules.push(
-      commented(
-        "Spoofed source on an unknown veth",
-        ...FROM_UNCLASSIFIED_VETH,
-        RPF_FAILED,
-        ...dropAs("spoofed-source"),
-      ),
-    );
+    pushAll(rules, guardVeths("spoofed-source", "Spoofed source on an unknown veth", RPF_FAILED));
+  // While the guards only count, a pod that forges its source address gets here.
+  if (topology.guardsOnlyCount && topology.discoveredPods && family === 4)
+    rules.push(dropToLoopback(...FROM_UNCLASSIFIED_VETH), dropToLoopback(isPodBridge("in")));
   if (topology.hostEndpoints)
     rules.push(
       rule(jump(layered(LAYER, CHAIN.fromHost))),
@@ -79,15 +81,24 @@ export function rawPreroutingChain(
   return chain(LAYER, CHAIN.prerouting, rules);
 }
 
+function dropToLoopback(...from: readonly Statement[]): RuleState {
+  return commented("Loopback destination", ...from, TO_LOOPBACK, ...dropAs("loopback-destination"));
+}
+
 /** Renders the chain that checks the addresses of workload packets. */
 export function rawFromWorkloadChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
-  const toLoopback = inNet(address("dst", 4), "127.0.0.0/8");
+  const reversePathCheck = {
+    name: "spoofed-source",
+    comment: "Reverse path check failed",
+    matches: [RPF_FAILED],
+    alwaysDrops: calicoMatches("in", config),
+  } as const;
   return chain(LAYER, FROM_WORKLOAD, [
     // Another network may use the same addresses. The filter chains drop such packets if they leave it.
     ...(topology.discoveredPods ? [rule(isForeign("in"), verdict(RETURN))] : []),
     // Workload interfaces have route_localnet set, which would expose the host's loopback services. This chain runs
     // before DNAT, so traffic that the host itself redirects to a loopback address is unaffected.
-    ...(family === 4 ? [commented("Loopback destination", toLoopback, ...dropAs("loopback-destination"))] : []),
+    ...(family === 4 ? [dropToLoopback()] : []),
     ...(config.allowSpoofedSources ? [rule(jump(layered(LAYER, CHAIN.rpfSkip)))] : []),
     // The reverse path check would fail on a bridge that has no address. The bridge table already checks the source
     // addresses on each port, but a subnet behind a pod may enclose addresses that are routed elsewhere.
@@ -95,16 +106,17 @@ export function rawFromWorkloadChain(config: DataplaneConfig, topology: Topology
       ? [rule(isPodBridge("in"), notInSet(address("src", family), POD_SETS.subnets), verdict(RETURN))]
       : []),
     ...(hasFib(config.missingFeatures, family)
-      ? [commented("Reverse path check failed", RPF_FAILED, ...dropAs("spoofed-source"))]
+      ? guardRules(reversePathCheck, topology.guardsOnlyCount)
       : ownSourcesOnly(topology)),
   ]);
 }
 
 /** Replaces the reverse path check on a kernel that cannot look up routes: no pod may send from a subnet behind it. */
-function ownSourcesOnly({ podBridges }: Topology): RuleState[] {
-  const fromSubnet = commented("Source is behind a bridged pod", isPodBridge("in"), ...dropAs("spoofed-source"));
+function ownSourcesOnly({ guardsOnlyCount, podBridges }: Topology): RuleState[] {
+  const comment = "Source is behind a bridged pod";
+  const fromSubnet = guardRules({ name: "spoofed-source", comment, matches: [isPodBridge("in")] }, guardsOnlyCount);
   const byInterface = rule({ kind: "vmap", key: meta("iifname"), map: POD_SOURCES });
-  return podBridges ? [fromSubnet, byInterface] : [byInterface];
+  return podBridges ? [...fromSubnet, byInterface] : [byInterface];
 }
 
 export function podSourcesChainName(interfaceName: string): string {
@@ -117,8 +129,13 @@ export function podSourcesMap(interfaceNames: readonly string[]): VerdictMapStat
   return { name: POD_SOURCES, key: "ifname", elements };
 }
 
-/** Renders the chain that drops a pod's packets unless their source is in one of `cidrs`. */
-export function podSourcesChain(interfaceName: string, cidrs: readonly string[], family: Family): ChainState {
+/** Renders the chain that drops or only counts a pod's packets unless their source is in one of `cidrs`. */
+export function podSourcesChain(
+  interfaceName: string,
+  cidrs: readonly string[],
+  family: Family,
+  onlyCounts: boolean,
+): ChainState {
   const source = address("src", family);
   // DHCP and neighbor discovery use these addresses, which the host does not forward.
   const onLink =
@@ -130,7 +147,7 @@ export function podSourcesChain(interfaceName: string, cidrs: readonly string[],
     name: podSourcesChainName(interfaceName),
     rules: [
       ...allowed.map((matches) => rule(...matches, verdict(RETURN))),
-      commented("Source is not the pod's address", ...dropAs("spoofed-source")),
+      ...guardRules({ name: "spoofed-source", comment: "Source is not the pod's address", matches: [] }, onlyCounts),
     ],
   };
 }

@@ -6,6 +6,8 @@ export interface Topology {
   readonly podBridges: boolean;
   /** Pods without an endpoint are allowed, because the cluster has no policy. */
   readonly allowsUnknownPods: boolean;
+  /** The policy guards only count, because the cluster has no policy and another pod network. */
+  readonly guardsOnlyCount: boolean;
   /** At least one host endpoint is bound to an interface or is a wildcard. */
   readonly hostEndpoints: boolean;
   /** At least one workload is administratively down. */
@@ -36,6 +38,7 @@ export const EMPTY_TOPOLOGY: Topology = {
   discoveredPods: false,
   podBridges: false,
   allowsUnknownPods: false,
+  guardsOnlyCount: false,
   hostEndpoints: false,
   adminDown: false,
   packetRates: false,

@@ -6,6 +6,8 @@
  *     forward, IPVS relay ─> cali-tunnel-transit     input ─> cali-tunnel-peers ─> IPVS ─> cali-tunnel-input
  *     drops what it would pass on to a node's        marks packets from a peer            drops packets of workloads, DNATed
  *     tunnel port, after DNAT and before SNAT        to an address that senders guard     packets and unmarked packets
+ *
+ * While policy guards only count, these rules drop only the packets of Calico's interfaces and of the agent's tunnels.
  */
 import { must, pushAll } from "@bulrush/base";
 import { routingPorts } from "@bulrush/config";
@@ -17,6 +19,7 @@ import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import type { TunnelDevice } from "../../../kernel/tunnel-devices.ts";
 import { chain, commented, HOOK_CHAIN, layered, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
+import { calicoMatches, type Guard, guardRules } from "./policy-guard.ts";
 import { protocolLiteral } from "./rule/protocol.ts";
 import {
   address,
@@ -166,7 +169,14 @@ export function tunnelGuard(
   );
   const notFromPeer = goto(layered(LAYER, NOT_FROM_PEER));
   // Only the input chains can reject, because the postrouting hook also uses the transit chains.
-  const deny = "refuse";
+  const notPeer = { name: "tunnel-not-peer", action: "refuse" } as const;
+  const fromPod = { name: "tunnel-from-workload", action: "refuse" } as const;
+  const fromCalico = calicoMatches("in", config);
+  const guard = (endpoint: Endpoint, which: string, check: Omit<Guard, "comment">): RuleState[] => {
+    const comment = `Drop ${endpoint.traffic.type} packets ${which}`;
+    const matches = [...endpoint.matches, ...check.matches];
+    return guardRules({ ...check, comment, matches }, topology.guardsOnlyCount && !isOwn(endpoint));
+  };
   const nodes = setElements(inputs.nodes, family);
   // A node's resolver or masquerade can pick a standard port as the source port of a request.
   const passReplies = endpoints
@@ -179,8 +189,12 @@ export function tunnelGuard(
   };
   const dropInTransit = (endpoint: Endpoint): RuleState[] => {
     const destinationSets = endpoint.peers.length > 0 ? [SETS.nodes, endpoint.peerSet] : [SETS.nodes];
-    return destinationSets.map((set) =>
-      drop(endpoint, "on their way to a node", inSet(destination, set), ...dropAs("tunnel-transit")),
+    return destinationSets.flatMap((set) =>
+      guard(endpoint, "on their way to a node", {
+        name: "tunnel-transit",
+        matches: [inSet(destination, set)],
+        alwaysDrops: fromCalico,
+      }),
     );
   };
   const chains = [
@@ -191,13 +205,15 @@ export function tunnelGuard(
     chain(LAYER, CHAIN.tunnelInput, [
       ...fromWorkload.map((from) => rule(...from, goto(layered(LAYER, FROM_WORKLOAD)))),
       ...local.flatMap((endpoint) => [
-        drop(endpoint, "after DNAT", destinationTranslated(), ...dropAs("tunnel-not-peer", deny)),
-        drop(endpoint, "that are not from a peer", unmarked(config.marks.scratch1), ...dropAs("tunnel-not-peer", deny)),
+        ...guard(endpoint, "after DNAT", { ...notPeer, matches: [destinationTranslated()] }),
+        ...guard(endpoint, "that are not from a peer", { ...notPeer, matches: [unmarked(config.marks.scratch1)] }),
       ]),
     ]),
     chain(LAYER, FROM_WORKLOAD, [
       ...passReplies,
-      ...closed.map((endpoint) => drop(endpoint, "from workloads", ...dropAs("tunnel-from-workload", deny))),
+      ...closed.flatMap((endpoint) =>
+        guard(endpoint, "from workloads", { ...fromPod, matches: [], alwaysDrops: fromCalico }),
+      ),
     ]),
     chain(LAYER, CHAIN.tunnelTransit, [
       ...endpoints
@@ -231,11 +247,12 @@ export function tunnelGuard(
   const checksInner = inputs.devices.some(lacksPeers) && inputs.own !== undefined;
   if (isBgp || checksInner || local.length > 0) sets.push(pods);
   const trusted = [...fromWorkload, ...external.map((net) => [net])];
-  if (checksInner) pushAll(chains, innerSourceCheck(local.filter(acceptsOutsiders), trusted, config, family));
+  if (checksInner) pushAll(chains, innerSourceCheck(local.filter(acceptsOutsiders), trusted, config, topology, family));
   const canCheckPath = hasFib(config.missingFeatures, family);
   if (canCheckPath && local.length > 0 && pods.elements.length > 0 && inputs.uplinks.length > 0) {
     sets.push(cidrSet(SETS.direct, inputs.directCidrs), cidrSet(SETS.masqueraded, inputs.masqueradedCidrs));
-    chains.push(sourceCheck(inputs.uplinks, external, family));
+    const onlyCounts = topology.guardsOnlyCount && !local.some(isOwn);
+    chains.push(sourceCheck(inputs.uplinks, external, family, onlyCounts));
   }
   return { chains, sets };
 }
@@ -253,9 +270,11 @@ function innerSourceCheck(
   open: readonly Endpoint[],
   trusted: readonly Statement[][],
   { marks }: DataplaneConfig,
+  { guardsOnlyCount }: Topology,
   family: Family,
 ): ChainState[] {
   const source = address("src", family);
+  const comment = "Drop cluster addresses from an outside host";
   return [
     baseChain("outer", [
       ...trusted.map((from) => rule(...from, verdict(RETURN))),
@@ -263,14 +282,10 @@ function innerSourceCheck(
     ]),
     baseChain(
       "inner",
-      [SETS.pods, SETS.nodes].map((set) =>
-        commented(
-          "Drop cluster addresses from an outside host",
-          marked(marks.pass),
-          inSet(source, set),
-          ...dropAs("tunnel-not-peer"),
-        ),
-      ),
+      [SETS.pods, SETS.nodes].flatMap((set) => {
+        const matches = [marked(marks.pass), inSet(source, set)];
+        return guardRules({ name: "tunnel-not-peer", comment, matches }, guardsOnlyCount);
+      }),
     ),
   ];
 }
@@ -279,7 +294,12 @@ function innerSourceCheck(
  * Renders the chain that keeps other hosts from sending as a pod by going around the tunnel. It is the part of strict
  * reverse path filtering (RFC 3704) that an overlay cannot need.
  */
-function sourceCheck(uplinks: readonly string[], external: readonly Statement[], family: Family): ChainState {
+function sourceCheck(
+  uplinks: readonly string[],
+  external: readonly Statement[],
+  family: Family,
+  onlyCounts: boolean,
+): ChainState {
   const source = address("src", family);
   const pass = (...matches: readonly Statement[]): RuleState => rule(...matches, verdict(RETURN));
   const mayKeepAddress = notInSet(source, SETS.masqueraded);
@@ -295,7 +315,10 @@ function sourceCheck(uplinks: readonly string[], external: readonly Statement[],
     pass(mayKeepAddress, destinationTranslated()),
     pass(mayKeepAddress, notInSet(address("dst", family), SETS.pods)),
     ...external.map((net) => pass(net)),
-    commented("Drop pod addresses outside the tunnel", RPF_FAILED, ...dropAs("outside-source")),
+    ...guardRules(
+      { name: "outside-source", comment: "Drop pod addresses outside the tunnel", matches: [RPF_FAILED] },
+      onlyCounts,
+    ),
   ]);
 }
 
@@ -364,6 +387,6 @@ function acceptsOutsiders({ devices }: Endpoint): boolean {
   return devices.every(lacksPeers);
 }
 
-function drop({ matches, traffic }: Endpoint, which: string, ...statements: readonly Statement[]): RuleState {
-  return commented(`Drop ${traffic.type} packets ${which}`, ...matches, ...statements);
+function isOwn({ devices }: Endpoint): boolean {
+  return devices.some((device) => device.isOwn);
 }

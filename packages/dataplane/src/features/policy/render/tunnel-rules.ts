@@ -6,8 +6,10 @@ import { localAddress } from "./local-address.ts";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { commented, rule } from "./layer.ts";
 import { builtInMatch } from "./rule/match-blocks.ts";
+import { protocolLiteral } from "./rule/protocol.ts";
 import type { SetLookup } from "./set-shape.ts";
 import { address, COUNTER, equals, fibType, inSet, isPort, isProtocol, outInterface, type Side } from "./statements.ts";
+import type { Topology } from "./topology.ts";
 import { allow } from "./verdicts.ts";
 
 /** IDs of the IP sets that contain host addresses. */
@@ -39,6 +41,14 @@ export function vxlanUntracked(peer: Side, config: DataplaneConfig, family: Fami
 
 /** The IANA protocol number of IP-in-IP. */
 const IPIP = { number: 4 } as const;
+
+/** Returns the alternative matches for the packets that the agent's own tunnel devices receive. */
+export function ownTunnelMatches(config: DataplaneConfig, { ipip, vxlan }: Topology, family: Family): Statement[][] {
+  const matches: Statement[][] = [];
+  if (vxlan[family]) matches.push([isProtocol("udp"), isPort("dst", config.VXLANPort)]);
+  if (ipip && family === 4) matches.push([isProtocol(protocolLiteral(IPIP))]);
+  return matches;
+}
 
 /** Renders the rules that exempt incoming IPIP packets of cluster hosts from host endpoint policy. */
 export function ipipInput(config: DataplaneConfig, sets: SetLookup): RuleState[] {
