@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { DatabaseLocation } from "../record/storage/database.ts";
 import { denialSuite } from "./denial-suite.ts";
+import { recreationSuite } from "./recreation-suite.ts";
 import { periodSuite } from "./period-suite.ts";
 import { DAY_SECS, flow, lines, ms, pod, RecordRig, resource } from "./record-rig.ts";
 import { DB, DENY, range, type RecordTest, WEB } from "./record-test.ts";
@@ -21,7 +22,7 @@ export function recordSuite(create: () => DatabaseLocation | Promise<DatabaseLoc
       }, location);
     });
 
-  for (const suite of [periodSuite, ticketSuite, denialSuite, storageSuite]) suite(it);
+  for (const suite of [periodSuite, ticketSuite, denialSuite, recreationSuite, storageSuite]) suite(it);
 
   it("replicas, rollouts, Job runs and nodes do not multiply a connection", async (start) => {
     const rig = await start(0, DB.update);

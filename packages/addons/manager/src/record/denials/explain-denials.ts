@@ -12,6 +12,7 @@ import {
 import { policyName } from "@bulrush/verdict";
 import { describeLabelChanges } from "../naming/change-log.ts";
 import type { CompactPeer } from "../naming/label-sets.ts";
+import type { NamespaceStarts } from "../naming/namespace-lifetimes.ts";
 import { UPDATE_DELAY_MS } from "../naming/watch-periods.ts";
 import type { LoadedFlow } from "../read/load-flows.ts";
 import type { RecordView } from "../read/running-time.ts";
@@ -43,16 +44,17 @@ export interface DenialExplanation {
   readonly present: RecordedFlow | undefined;
 }
 
-/** Explains the first flows that are denied, or staged to be. */
+/** Explains the first flows that are denied, or staged to be, without the history of the predecessors of `starts`. */
 export async function explainDenials(
   { db, nowMs }: RecordView,
   flows: readonly LoadedFlow[],
+  starts: NamespaceStarts,
 ): Promise<Map<LoadedFlow, DenialExplanation>> {
   const candidates = flows.filter(({ row, flow }) => isDenial(row) && !isRoutineDrop(flow));
   const { deny: enforced = [], allow: staged = [] } = Object.groupBy(candidates, ({ row }) => row.verdict);
   const denials = [...enforced, ...staged].slice(0, MAX_EXPLAINED);
   if (denials.length === 0) return new Map();
-  const history = await loadHistory(db, denials);
+  const history = await loadHistory(db, denials, starts);
   return new Map(denials.map((denied) => [denied, explain(denied, history, nowMs)]));
 }
 

@@ -2,6 +2,8 @@
 import type { FlowPeer } from "@bulrush/proto/flows";
 import { type CompactPeer, loadExpander } from "../naming/label-sets.ts";
 import { loadRunningLabelSets, parseLease } from "../naming/leases.ts";
+import type { NamespaceStarts } from "../naming/namespace-lifetimes.ts";
+import { involvesPredecessor } from "../read/hide-predecessors.ts";
 import { type Ends, type LoadedFlow, loadEnds } from "../read/load-flows.ts";
 import type { Database } from "../storage/database.ts";
 import { isDenial } from "../storage/flow-row.ts";
@@ -53,12 +55,18 @@ export function labelsNeverAllowed(denied: LoadedFlow, allowed: AllowedFlow): Co
   return differing.flatMap((side) => denied.ends[side]);
 }
 
-export async function loadHistory(db: Database, denials: readonly LoadedFlow[]): Promise<DenialHistoryRows> {
+export async function loadHistory(
+  db: Database,
+  denials: readonly LoadedFlow[],
+  starts: NamespaceStarts,
+): Promise<DenialHistoryRows> {
   const rows = denials.map(({ row }) => row);
   const related = await loadRelatedFlows(db, rows);
   const relatedTo = (denial: FlowRow, test: typeof isAllowedInstead): FlowRow[] =>
     related(denial)
-      .filter((other) => test(denial, other))
+      .filter(
+        (other) => test(denial, other) && involvesPredecessor(starts, other) === involvesPredecessor(starts, denial),
+      )
       .slice(0, MAX_RELATED);
   const deniedIds = (denial: FlowRow): number[] => [denial.id, ...relatedTo(denial, isDeniedAlike).map(({ id }) => id)];
   const periods = await loadRows(db, "denial_periods", "flow_id", rows.flatMap(deniedIds));
@@ -81,7 +89,8 @@ export async function loadHistory(db: Database, denials: readonly LoadedFlow[]):
 
   const policies = [...denials.flatMap(denyingPolicies), ...allowedRows.map(({ policy }) => policy)];
   const changeRows = await loadChanges(db, [...policies, ...namespaces]);
-  const changes = Map.groupBy(changeRows, ({ kind, name }) => `${kind} ${name}`);
+  const presentChanges = changeRows.filter(({ namespace, at_ms }) => at_ms >= (starts.get(namespace) ?? 0));
+  const changes = Map.groupBy(presentChanges, ({ kind, name }) => `${kind} ${name}`);
   return {
     deniedPeriods: (denial) => deniedIds(denial).flatMap((id) => periodsByFlow.get(id) ?? []),
     allowedFlows,

@@ -2,6 +2,7 @@
 import { getOrInsert } from "@bulrush/base";
 import type { FlowCoverage, FlowGap } from "@bulrush/proto/flows";
 import { type RawBuilder, sql } from "kysely";
+import type { NamespaceStarts } from "../naming/namespace-lifetimes.ts";
 import { loadWatchPeriods } from "../naming/watch-periods.ts";
 import { HOUR_MS } from "../storage/buckets.ts";
 import type { Database } from "../storage/database.ts";
@@ -26,8 +27,17 @@ interface ActiveNode {
   readonly complete_ms: number | null;
 }
 
-/** Returns the coverage of each namespace. Any part of `period` before the record began counts as unobserved. */
-export async function readCoverage(view: RecordView, namespaces: Namespaces, period: Period): Promise<FlowCoverage[]> {
+/**
+ * Returns the coverage of each namespace. Any part of `period` before the record began counts as unobserved.
+ *
+ * @param starts The pods of these namespaces count only from their creation, which leaves out a predecessor's.
+ */
+export async function readCoverage(
+  view: RecordView,
+  namespaces: Namespaces,
+  period: Period,
+  starts: NamespaceStarts,
+): Promise<FlowCoverage[]> {
   const { db, state } = view;
   const sums = new Map<string, { runningMs: number; observedMs: number }>();
   const add = (namespace: string, runningMs: number, observedMs: number): void => {
@@ -36,7 +46,14 @@ export async function readCoverage(view: RecordView, namespaces: Namespaces, per
     sum.observedMs += observedMs;
   };
   for (const namespace of namespaces ?? []) add(namespace, 0, 0);
-  const ofLeases = await measureRunningTime(view, isSelected(db, "leases.namespace", namespaces), period);
+  const isPresent = (namespace: string, endMs: RawBuilder<number>): RawBuilder<boolean> => {
+    const exceptions = Array.from(
+      starts,
+      ([name, startMs]) => sql`(${sql.ref(namespace)} <> ${name} OR ${endMs} > ${startMs})`,
+    );
+    return sql`${sql.join([isSelected(db, namespace, namespaces), ...exceptions], sql` AND `)}`;
+  };
+  const ofLeases = await measureRunningTime(view, isPresent("leases.namespace", sql`leases.until_ms`), period);
   const ofDeletedLeases = await db
     .selectFrom("hourly_coverage")
     .select(({ fn }) => [
@@ -44,7 +61,7 @@ export async function readCoverage(view: RecordView, namespaces: Namespaces, per
       fn.sum<number>("running_ms").as("running_ms"),
       fn.sum<number>("observed_ms").as("observed_ms"),
     ])
-    .where(isSelected(db, "namespace", namespaces))
+    .where(isPresent("namespace", sql`hour_ms + ${sql.lit(HOUR_MS)}`))
     .where("hour_ms", ">", period.fromMs - HOUR_MS)
     .where("hour_ms", "<", period.toMs)
     .groupBy("namespace")
@@ -64,7 +81,7 @@ export async function readCoverage(view: RecordView, namespaces: Namespaces, per
   if (period.fromMs < startMs) {
     const createdMs = await namespaceCreationTimes(db, namespaces);
     for (const namespace of new Set([...sums.keys(), ...createdMs.keys()])) {
-      const missedMs = startMs - Math.max(period.fromMs, createdMs.get(namespace) ?? 0);
+      const missedMs = startMs - Math.max(period.fromMs, starts.get(namespace) ?? createdMs.get(namespace) ?? 0);
       const averagePods = (sums.get(namespace)?.runningMs ?? 0) / Math.max(1, period.toMs - startMs);
       if (missedMs > 0) add(namespace, missedMs * Math.max(1, averagePods), 0);
     }

@@ -1,9 +1,11 @@
 /** Translates a query to a condition on the table `flows`. `matchesQuery` applies the same filters to saved flows. */
 import { type FlowQuery, ROUTINE_DROPS } from "@bulrush/proto/flows";
 import { type RawBuilder, sql } from "kysely";
+import type { NamespaceStarts } from "../naming/namespace-lifetimes.ts";
 import type { Database } from "../storage/database.ts";
 import { FOREVER_MS, SIDES } from "../storage/schema.ts";
 import { endsWith, isOneOf } from "../storage/sql.ts";
+import { withoutPredecessors } from "./hide-predecessors.ts";
 import type { Period } from "./period.ts";
 
 type Condition = RawBuilder<boolean>;
@@ -13,16 +15,18 @@ type Condition = RawBuilder<boolean>;
  * a flow that was active before and after a period may have been idle during it.
  *
  * @param readable If set, only the flows that were recorded at the pods of these namespaces match.
+ * @param starts The creation times of `readable`.
  */
 export function flowCondition(
   db: Database,
   query: FlowQuery,
   period: Period,
   readable: ReadonlySet<string> | undefined,
+  starts: NamespaceStarts,
 ): Condition {
   const { namespaces, workload, verdict, policy, node } = query;
   const conditions: Condition[] = [sql`flows.last_ms >= ${period.fromMs} AND flows.first_ms < ${period.toMs}`];
-  if (readable) conditions.push(isOneOf(db, "flows.namespace", readable));
+  if (readable) conditions.push(isOneOf(db, "flows.namespace", readable), ...withoutPredecessors(starts));
   if (namespaces) conditions.push(anyOf(SIDES.map((side) => isOneOf(db, `${side}_namespace`, namespaces))));
   if (workload) conditions.push(workloadCondition(workload));
   if (verdict) conditions.push(verdictCondition(verdict, Boolean(policy)));

@@ -11,12 +11,14 @@
  */
 import { DEFAULT_FLOW_LIMIT, type FlowGap, type FlowRecord, type RecordedFlow } from "@bulrush/proto/flows";
 import { explainDenials } from "../denials/explain-denials.ts";
+import { loadNamespaceStarts, namespacesOf, type NamespaceStarts } from "../naming/namespace-lifetimes.ts";
 import { cutoffsAt } from "../storage/buckets.ts";
 import { chunks } from "../storage/chunks.ts";
 import type { Database } from "../storage/database.ts";
 import { checkSupported } from "../storage/migrations.ts";
 import { recordStartMs } from "../storage/transaction.ts";
 import { readCoverage, readGaps } from "./coverage.ts";
+import { gapSinceCreation, hidePredecessorNames } from "./hide-predecessors.ts";
 import type { LoadedFlow } from "./load-flows.ts";
 import { bucketStarts, countedPeriod, type Period } from "./period.ts";
 import { OVERDUE_MS, type RecordView } from "./running-time.ts";
@@ -38,16 +40,22 @@ export interface ReadResult {
 
 /** Rejects if the database cannot be read, or if its format is too old. */
 export async function readRecord(db: Database, request: ReadRequest): Promise<ReadResult> {
-  const { query, nowMs } = request;
+  const { query, readable, nowMs } = request;
   await checkSupported(db);
   const state = await db.selectFrom("record_state").selectAll().executeTakeFirstOrThrow();
   const view = { db, state, nowMs };
   const period = countedPeriod(query, nowMs);
-  const selected = await selectFlows(db, request, period);
+  const ownStarts = await startsForTenant(db, readable);
+  const selected = await selectFlows(db, request, period, ownStarts);
+  // The tenant may also be entitled to the namespaces of its peers.
+  const starts = await startsForTenant(
+    db,
+    readable && new Set(selected.flows.flatMap(({ flow }) => namespacesOf(flow))),
+  );
   const stated = statedPeriod(view, period, selected);
   const buckets = query.timeline ? bucketStarts(stated, nowMs) : undefined;
   const timelines = buckets && (await loadTimelines(db, selected.flows, period, buckets));
-  const explanations = await explainDenials(view, selected.flows);
+  const explanations = await explainDenials(view, selected.flows, starts);
 
   const replays = new Map<number, RecordedFlow>();
   const latestFirst = selected.flows.toSorted((a, b) => b.flow.lastMs - a.flow.lastMs);
@@ -55,14 +63,18 @@ export async function readRecord(db: Database, request: ReadRequest): Promise<Re
     const { denial, present } = explanations.get(loaded) ?? {};
     const timeline = timelines?.get(loaded.row.id) ?? buckets?.map(() => 0);
     if (present !== undefined) replays.set(index, present);
-    return denial || timeline
-      ? { ...loaded.flow, ...(denial && { denial }), ...(timeline && { timeline }) }
-      : loaded.flow;
+    const flow = hidePredecessorNames(starts, loaded.row, loaded.flow);
+    return denial || timeline ? { ...flow, ...(denial && { denial }), ...(timeline && { timeline }) } : flow;
   });
 
-  const { gaps, ...completeness } = await readCompleteness(view, request, stated);
+  const { gaps, ...completeness } = await readCompleteness(view, request, stated, ownStarts);
   const allGaps = [...gaps, ...truncationGaps(selected, request, stated)];
   return { record: { ...stated, ...completeness, ...(buckets && { buckets }), flows, gaps: allGaps }, replays };
+}
+
+/** Returns no times for an administrator, whose `namespaces` are undefined, and who keeps the whole history of a name. */
+async function startsForTenant(db: Database, namespaces: Iterable<string> | undefined): Promise<NamespaceStarts> {
+  return namespaces === undefined ? new Map() : loadNamespaceStarts(db, namespaces, "never");
 }
 
 /** Returns the counted period without its empty parts: the future, and the time before the record and its flows. */
@@ -79,6 +91,7 @@ async function readCompleteness(
   view: RecordView,
   { query, readable }: ReadRequest,
   stated: Period,
+  starts: NamespaceStarts,
 ): Promise<Omit<FlowRecord, "fromMs" | "toMs" | "flows">> {
   const { db, state, nowMs } = view;
   const startMs = recordStartMs(state);
@@ -101,8 +114,10 @@ async function readCompleteness(
     recordStartMs: startMs,
     ...(state.lost_from_ms !== null && startMs > expiredMs && { lostFromMs: state.lost_from_ms }),
     nodes,
-    gaps: gaps.filter(({ node }) => query.node === undefined || node === query.node || node === ""),
-    coverage: await readCoverage(view, namespaces, asked),
+    gaps: gaps
+      .filter(({ node }) => query.node === undefined || node === query.node || node === "")
+      .flatMap((gap) => gapSinceCreation(starts, gap)),
+    coverage: await readCoverage(view, namespaces, asked, starts),
   };
 }
 

@@ -5,6 +5,7 @@
 import { addCount, getOrInsert } from "@bulrush/base";
 import { DEFAULT_FLOW_LIMIT, endsOf, type FlowQuery } from "@bulrush/proto/flows";
 import { type RawBuilder, sql } from "kysely";
+import type { NamespaceStarts } from "../naming/namespace-lifetimes.ts";
 import { chunks } from "../storage/chunks.ts";
 import type { Database } from "../storage/database.ts";
 import { isOneOf } from "../storage/sql.ts";
@@ -48,10 +49,15 @@ interface Candidate {
   readonly owner: string;
 }
 
-export async function selectFlows(db: Database, selection: FlowSelection, period: Period): Promise<SelectedFlows> {
+export async function selectFlows(
+  db: Database,
+  selection: FlowSelection,
+  period: Period,
+  starts: NamespaceStarts,
+): Promise<SelectedFlows> {
   const { query, readable } = selection;
   const { limit = DEFAULT_FLOW_LIMIT } = query;
-  const condition = flowCondition(db, query, period, readable);
+  const condition = flowCondition(db, query, period, readable, starts);
   const answer = new Answer(limit);
   const examinedIds = new Set<number>();
   const unexaminedOf = (candidates: Candidate[]): Candidate[] => candidates.filter(({ id }) => !examinedIds.has(id));

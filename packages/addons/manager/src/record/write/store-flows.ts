@@ -6,7 +6,9 @@ import { addCount, getOrInsert, pushAll } from "@bulrush/base";
 import { connectionKey, type FlowDecision, type FlowPeer, localEnd, SERIAL } from "@bulrush/proto/flows";
 import { sql } from "kysely";
 import { workloadHash } from "../naming/label-sets.ts";
+import type { FlowTimes } from "../naming/lease-index.ts";
 import type { NamedFlow, PodRangeTries } from "../naming/namer.ts";
+import { isOfPredecessor, loadNamespaceStarts, namespacesOf, timesOf } from "../naming/namespace-lifetimes.ts";
 import type { Database } from "../storage/database.ts";
 import { digest } from "../storage/digest.ts";
 import { farSide, isDenial, toFlowRow, toIsolatingPolicyRows } from "../storage/flow-row.ts";
@@ -124,9 +126,13 @@ async function findOrCreateRows(
 ): Promise<Omit<StoredPart, "serials">[]> {
   const rowsByHash = new Map<string, Map<string, FlowRow>>();
   const rowsLike = (flow: FlowPart | FlowRow): Map<string, FlowRow> =>
-    getOrInsert(rowsByHash, flow.connection_hash + flow.variant_hash, () => new Map());
-  for (const row of await loadRowsLike(db, parts)) rowsLike(row).set(row.outside_network, row);
-  return parts.map((part) => {
+    getOrInsert(rowsByHash, keyOf(flow), () => new Map());
+  const rows = await loadRowsLike(db, parts);
+  const separated = await separateNamespaces(db, parts, rows);
+  const rekeyed = separated.filter((part, i) => part !== parts[i]);
+  if (rekeyed.length > 0) pushAll(rows, await loadRowsLike(db, rekeyed));
+  for (const row of rows) rowsLike(row).set(row.outside_network, row);
+  return separated.map((part) => {
     const rowsByNetwork = rowsLike(part);
     const network = chooseNetwork(part.networks, rowsByNetwork);
     const existing = rowsByNetwork.get(network);
@@ -137,6 +143,32 @@ async function findOrCreateRows(
     rowsByNetwork.set(network, row);
     return { part, row, isNew: true };
   });
+}
+
+/**
+ * Gives a part another key if its row, or an earlier part for that row, belongs to another namespace of the same name.
+ * Creation times in every key would instead split all rows that are already stored.
+ */
+async function separateNamespaces(
+  db: Database,
+  parts: readonly FlowPart[],
+  rows: readonly FlowRow[],
+): Promise<FlowPart[]> {
+  const starts = await loadNamespaceStarts(db, new Set(parts.flatMap(({ flow }) => namespacesOf(flow))), "created");
+  const timesByKey = new Map<string, FlowTimes[]>();
+  for (const row of rows) getOrInsert(timesByKey, keyOf(row), () => []).push(timesOf(row));
+  return parts.map((part) => {
+    const namespaces = namespacesOf(part.flow);
+    const isSameLifetime = (times: FlowTimes): boolean =>
+      namespaces.every((name) => isOfPredecessor(starts, name, times) === isOfPredecessor(starts, name, part.flow));
+    if (getOrInsert(timesByKey, keyOf(part), () => [part.flow]).every(isSameLifetime)) return part;
+    const lifetimes = namespaces.map((name) => [starts.get(name), isOfPredecessor(starts, name, part.flow)]);
+    return { ...part, variant_hash: digest(part.variant_hash + JSON.stringify(lifetimes)) };
+  });
+}
+
+function keyOf({ connection_hash, variant_hash }: FlowPart | FlowRow): string {
+  return connection_hash + variant_hash;
 }
 
 async function loadRowsLike(db: Database, parts: readonly FlowPart[]): Promise<FlowRow[]> {
