@@ -80,6 +80,19 @@ kernelTests(import.meta.filename, () => {
     await lab.expect([...open, ...fromCalico]);
   });
 
+  it("judges a tunnel flow as the rules do, with and without a policy", async () => {
+    addOverlay(8472);
+    await lab.start([...NODES, NO_POLICY]);
+    await lab.expect([[outside, oak, 8472, "delivered"]]);
+    const denied = async (presence: ToDataplane): Promise<string[]> => {
+      const state = stateOf([...NODES, presence, IN_SYNC]);
+      const report = await shadowConnections(state, testConfig({ FelixHostname: "oak" }));
+      return report.denied.filter(({ port }) => port === 8472).map(({ from }) => from);
+    };
+    assert.deepEqual(await denied(NO_POLICY), []);
+    assert.deepEqual(await denied(FIRST_POLICY), [outside]);
+  });
+
   it("guards the agent's own tunnel without a policy", async () => {
     addOverlay(8472);
     await lab.start([...OWN_VXLAN, NO_POLICY]);

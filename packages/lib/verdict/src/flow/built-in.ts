@@ -1,5 +1,6 @@
 /** The rules that the agent programs around policy. Failsafe ports are in `failsafe.ts`. */
 import type { DataplaneState } from "@bulrush/calc";
+import { isStaged } from "@bulrush/calc/id-text";
 import { routingPorts } from "@bulrush/config";
 import { LINK_LOCAL_TYPES, standardTunnels } from "@bulrush/model";
 import type { DataplaneRule } from "@bulrush/proto";
@@ -9,7 +10,7 @@ import type { Hop } from "./hops.ts";
 import { inNets } from "./net-list.ts";
 import type { NodeSettings } from "./node-settings.ts";
 import { protocolNumber, type ResolvedFlow } from "./packet.ts";
-import { isWireguard, tunnelDrop } from "./tunnel-verdict.ts";
+import { isOwnTunnelTraffic, isWireguard, tunnelDrop } from "./tunnel-verdict.ts";
 
 /** The verdicts that take the place of a workload's policy. A node that drops a packet of another machine is `ingress`. */
 export interface BuiltInVerdicts {
@@ -21,12 +22,17 @@ export interface BuiltInVerdicts {
 /** The ICMPv6 types that a workload may always send to its host (RFC 4861, RFC 2710). */
 const NEIGHBOR_DISCOVERY: ReadonlySet<number | undefined> = new Set([130, 131, 132, 133, 135, 136]);
 
+const COUNTING_NOTE =
+  "assuming that the rule drops; beside another pod network, it lets the packet pass while the cluster has no policy";
+
 export function builtInVerdicts(state: DataplaneState, flow: ResolvedFlow, hops: readonly Hop[]): BuiltInVerdicts {
   for (const hop of hops) {
     const isToPod = () => flow.destination.workload !== undefined && hop.packet.destination === flow.packet.destination;
     const packets = builtInDrop(state, hop, isToPod);
     if (packets === undefined) continue;
-    return { [hop.from === "workload" ? "egress" : "ingress"]: builtIn("deny", `a built-in rule drops ${packets}`) };
+    const side = hop.from === "workload" ? "egress" : "ingress";
+    const verdicts = { [side]: builtIn("deny", `a built-in rule drops ${packets}`) };
+    return mayOnlyCount(state, hop) ? { ...verdicts, note: COUNTING_NOTE } : verdicts;
   }
   const [hop] = hops;
   if (hop === undefined || hops.length > 1) return {};
@@ -39,6 +45,12 @@ export function builtInVerdicts(state: DataplaneState, flow: ResolvedFlow, hops:
     return {};
   const hairpin = builtIn("allow", "traffic from a workload to itself, including through a service, is always allowed");
   return { egress: hairpin, ingress: hairpin };
+}
+
+/** Returns true if the hop's packet meets a guard that may only count. The datastore does not show the pod network. */
+function mayOnlyCount(state: DataplaneState, hop: Hop): boolean {
+  const hasPolicy = state.policies.values().some(({ id }) => !isStaged(id));
+  return !hasPolicy && tunnelDrop(state, hop) !== undefined && !isOwnTunnelTraffic(state, hop);
 }
 
 /** Returns the description of the packets that a node drops whatever the policy, if the hop's is one of them. */

@@ -72,3 +72,12 @@ test("follows the agent's tunnel settings", () => {
   assert.equal(verdict(POD, 4), "allow");
   assert.equal(verdict(OUTSIDE, 5000), "allow");
 });
+
+test("notes that without a policy, the guard of another program's tunnel may only count", () => {
+  const explainer = new Explainer();
+  explainer.update([...CLUSTER, VXLAN_POOL].map(({ key, value }) => update(key, value)));
+  const notes = (port: number) =>
+    explainer.explain({ source: { address: POD }, destination: { address: OTHER_NODE }, protocol: "udp", port }).notes;
+  assert.match(notes(8472)?.join() ?? "", /while the cluster has no policy/);
+  assert.equal(notes(4789), undefined);
+});
