@@ -174,6 +174,7 @@ export class NoHarmTestbed {
     const next = POLICIES[mode];
     if (next.length > 0) await this.#cluster.apply(...next);
     await this.#expectFailClosed(mode !== "no-policy");
+    if (mode === "no-policy") await this.#expectNoGate();
     if (isOpen(mode)) return;
     await this.#expectWitness(GUARDED_PORT, "timeout");
     await this.#expectWitness(PUBLIC_PORT, "");
@@ -187,6 +188,15 @@ export class NoHarmTestbed {
         const rules = await this.#node.sandbox.shell("nft --terse list ruleset");
         return rules.includes("Unknown interface") === expected;
       },
+      CLUSTER_WAIT,
+    );
+  }
+
+  /** Waits until new pods no longer pass the CNI gate. An agent that stopped before that would hold them. */
+  async #expectNoGate(): Promise<void> {
+    await waitFor(
+      `${CLIENT_NODE} to remove the CNI gate`,
+      async () => assert.doesNotMatch(await this.#node.sandbox.shell("ls /etc/cni/net.d"), /bulrush-gate\.conflist/),
       CLUSTER_WAIT,
     );
   }
