@@ -40,6 +40,11 @@ const NOTICE_LINES: Partial<Record<Problem["kind"], { level: "info" | "warn"; de
     detected: "A built-in rule keeps dropping packets",
     resolved: "The drops have ended",
   },
+  PacketsWouldDrop: {
+    level: "warn",
+    detected: "The cluster's first policy would make a built-in rule drop packets",
+    resolved: "The built-in rule no longer counts such packets",
+  },
   DegradedIdentity: {
     level: "info",
     detected: "Pod identity is degraded",
