@@ -3,6 +3,7 @@ import {
   type HostEndpoint,
   type Policy,
   type PolicyKey,
+  NAMESPACE_PROFILE_PREFIX,
   type ProfileRules,
   sameValue,
   type WorkloadEndpoint,
@@ -55,6 +56,8 @@ interface Restriction {
 
 /** Empty rule lists that all profiles without rules share, to save memory. */
 const NO_RULES: ProfileRules = { inbound_rules: [], outbound_rules: [] };
+/** The rules that every Namespace's profile has. */
+const ALLOW_ALL: ProfileRules = { inbound_rules: [{ action: "allow" }], outbound_rules: [{ action: "allow" }] };
 
 /**
  * Tracks the active policies and profiles, which apply to at least one local endpoint.
@@ -87,6 +90,7 @@ export class ActiveRules {
   readonly #profiles = new Map<string, ProfileState>();
   readonly #dirtyPolicies = new Set<PolicyState>();
   readonly #dirtyProfiles = new Set<ProfileState>();
+  #allowsUnknownNamespaces = false;
 
   constructor(
     profiles: ProfileLabelIndex,
@@ -264,6 +268,15 @@ export class ActiveRules {
     }
   }
 
+  /**
+   * Decides the traffic of a pod that arrives before its Namespace. It is denied by default, because a policy may
+   * select the Namespace's labels. A cluster without policy has no such reason.
+   */
+  setAllowsUnknownNamespaces(areAllowed: boolean): void {
+    this.#allowsUnknownNamespaces = areAllowed;
+    for (const [name, profile] of this.#profiles) if (!this.#profileRules.has(name)) this.#dirtyProfiles.add(profile);
+  }
+
   #useProfile(name: string, change: 1 | -1): void {
     const profile = getOrInsert(this.#profiles, name, () => new ProfileState(name));
     profile.refCount += change;
@@ -339,7 +352,8 @@ export class ActiveRules {
 
   #activateProfile(profile: ProfileState): void {
     const { name } = profile;
-    const rules = this.#profileRules.get(name) ?? DENY_ALL;
+    const isOpenIfMissing = this.#allowsUnknownNamespaces && name.startsWith(NAMESPACE_PROFILE_PREFIX);
+    const rules = this.#profileRules.get(name) ?? (isOpenIfMissing ? ALLOW_ALL : DENY_ALL);
     if (sameValue(profile.sentRules, rules)) return;
     const compiled = this.#compile(
       rules,
