@@ -68,6 +68,7 @@ if [ $# != 0 ]; then
     s|service: .*/advise/.*|url: \"https://$manager$advise\"|"
 else
   client="s|/validate/[a-z]*placeholder|$validate|
+    s|/taint/[a-z]*placeholder|/taint/${validate##*/}|
     s|/advise/[a-z]*placeholder|$advise|"
   secrets "$directory" typha-webhook
   secrets "$directory/manager" bulrush-manager-webhook
@@ -76,4 +77,12 @@ fi
 registration=$(sed -e "/name: calico-typha, port/{n;s|caBundle: .*|caBundle: $(encode "$directory/tls.crt")|;}" \
   -e "/name: bulrush-manager, port/{n;s|caBundle: .*|caBundle: $(encode "$directory/manager/tls.crt")|;}" \
   "$(dirname "$0")/../manifests/webhook.yaml")
+if [ $# != 0 ]; then
+  # Without the chart's DaemonSet, nothing would remove a startup taint, so leave out its webhook and its binding.
+  registration=$(printf '%s\n' "$registration" | awk '
+    function flush() { if (object !~ /startup-taint|bulrush-free-nodes/) printf "%s", object; object = "" }
+    $0 == "---" { flush() }
+    { object = object $0 "\n" }
+    END { flush() }')
+fi
 printf '%s\n' "$registration" | sed -e "$client"

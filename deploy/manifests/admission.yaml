@@ -33,6 +33,31 @@ rules:
     resources: [pods/status]
     verbs: [patch]
 ---
+# Source: bulrush/templates/admission/free-nodes.yaml
+# Typha adds the startup taint only while it has this role.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: bulrush-free-nodes
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.3.0"
+rules:
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [get, patch]
+  - apiGroups: [""]
+    resources: [serviceaccounts]
+    resourceNames: [bulrush-typha]
+    verbs: [get]
+  - apiGroups: [apps]
+    resources: [daemonsets]
+    resourceNames: [bulrush-agent]
+    verbs: [get]
+---
 # Source: bulrush/templates/admission/manager.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -2261,6 +2286,42 @@ spec:
       message: The object has an unknown field; run bulrushctl validate to find it
       messageExpression: variables.root.substring(1)
 ---
+# Source: bulrush/templates/admission/free-nodes.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: bulrush-free-nodes
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.3.0"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [UPDATE]
+        resources: [nodes]
+  matchConditions:
+    # Matches the account in any namespace, so that it stays confined if a tool such as Kustomize moves it.
+    - name: account
+      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:bulrush-typha$')
+  validations:
+    - expression: >-
+        [dyn(oldObject.metadata), dyn(object.metadata)].all(fields, fields.all(field,
+        field in ['managedFields'] ||
+        dyn(object.metadata)[?field] == dyn(oldObject.metadata)[?field])) &&
+        [dyn(oldObject.spec), dyn(object.spec)].all(fields, fields.all(field,
+        field in ['taints'] ||
+        dyn(object.spec)[?field] == dyn(oldObject.spec)[?field])) &&
+        dyn(object.spec).?taints.orValue([]) == dyn(oldObject.spec).?taints.orValue([]).filter(taint,
+        !(taint.key in ["startup-taint.cluster-autoscaler.kubernetes.io/bulrush","readiness.k8s.io/bulrush"] && taint.?value.orValue('') == 'added-by-typha'))
+      message: This account may change a Node only by removing the startup taint that Typha added
+      reason: Forbidden
+---
 # Source: bulrush/templates/admission/host-ports.yaml
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -3205,6 +3266,21 @@ metadata:
     app.kubernetes.io/version: "0.3.0"
 spec:
   policyName: bulrush-fields-tiers
+  validationActions: [Deny]
+---
+# Source: bulrush/templates/admission/free-nodes.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: bulrush-free-nodes
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.3.0"
+spec:
+  policyName: bulrush-free-nodes
   validationActions: [Deny]
 ---
 # Source: bulrush/templates/admission/host-ports.yaml

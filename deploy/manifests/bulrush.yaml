@@ -29,6 +29,7 @@ metadata:
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/version: 0.3.0
+    bulrush.io/startup-taint: enabled
     k8s-app: calico-typha
   name: bulrush-typha
   namespace: kube-system
@@ -427,6 +428,8 @@ spec:
               value: calico-typha
             - name: TYPHA_AGENTNODESELECTOR
               value: kubernetes.io/os == 'linux'
+            - name: TYPHA_AGENTDAEMONSET
+              value: bulrush-agent
             - name: TYPHA_SHUTDOWNTIMEOUTSECS
               value: "280"
             - name: TYPHA_MANAGERSERVICEACCOUNT

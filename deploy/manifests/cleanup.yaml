@@ -216,6 +216,13 @@ rules:
   - apiGroups: [policy.networking.k8s.io]
     resources: [clusternetworkpolicies/status, adminnetworkpolicies/status, baselineadminnetworkpolicies/status]
     verbs: [patch]
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [get, list, patch]
+  - apiGroups: [admissionregistration.k8s.io]
+    resources: [mutatingwebhookconfigurations]
+    resourceNames: [bulrush]
+    verbs: [get]
 ---
 # Source: bulrush/templates/hooks/cleanup.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -356,7 +363,7 @@ spec:
         - name: bulrushctl
           image: "bulrush-typha:0.3.0"
           command: [bulrushctl]
-          args: ["cleanup-nodes","-f","/etc/bulrush/daemonset.yaml","--owner-job","bulrush-cleanup","--timeout","180"]
+          args: ["cleanup-nodes","-f","/etc/bulrush/daemonset.yaml","--owner-job","bulrush-cleanup","--timeout","180","--free-nodes"]
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -384,3 +391,54 @@ spec:
         - name: config
           configMap:
             name: bulrush-cleanup
+---
+# Source: bulrush/templates/hooks/cleanup.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: bulrush-cleanup
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.3.0"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [UPDATE]
+        resources: [nodes]
+  matchConditions:
+    # Matches the account in any namespace, so that it stays confined if a tool such as Kustomize moves it.
+    - name: account
+      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:bulrush-cleanup$')
+  validations:
+    - expression: >-
+        [dyn(oldObject.metadata), dyn(object.metadata)].all(fields, fields.all(field,
+        field in ['managedFields'] ||
+        dyn(object.metadata)[?field] == dyn(oldObject.metadata)[?field])) &&
+        [dyn(oldObject.spec), dyn(object.spec)].all(fields, fields.all(field,
+        field in ['taints'] ||
+        dyn(object.spec)[?field] == dyn(oldObject.spec)[?field])) &&
+        dyn(object.spec).?taints.orValue([]) == dyn(oldObject.spec).?taints.orValue([]).filter(taint,
+        !(taint.key in ["startup-taint.cluster-autoscaler.kubernetes.io/bulrush","readiness.k8s.io/bulrush"] && taint.?value.orValue('') == 'added-by-typha'))
+      message: This account may change a Node only by removing the startup taint that Typha added
+      reason: Forbidden
+---
+# Source: bulrush/templates/hooks/cleanup.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: bulrush-cleanup
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.3.0"
+spec:
+  policyName: bulrush-cleanup
+  validationActions: [Deny]

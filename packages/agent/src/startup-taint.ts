@@ -1,9 +1,9 @@
 /**
- * Beside another CNI plugin, a new node can start pods before its agent has written any rule. A node that registers with
- * the startup taint gets no ordinary pod until this module removes the taint.
+ * Beside another CNI plugin, a new node can start pods before its agent has written any rule. A Node that has the
+ * startup taint, from Typha or from its kubelet, gets no ordinary pod until this module removes the taint.
  */
 import { Backoff, type CancelTimer, messageOf } from "@bulrush/base";
-import { type NodeResource, STARTUP_TAINT, type Update } from "@bulrush/model";
+import { type NodeResource, type Update } from "@bulrush/model";
 import type { NodeProblem } from "@bulrush/proto";
 import type { Runtime } from "@bulrush/runtime";
 import type { AgentListener } from "./agent.ts";
@@ -72,7 +72,7 @@ export class StartupTaint implements AgentListener {
       this.#setNotice(undefined);
     } else if (!this.#options.isEnabled) {
       const remedy =
-        "Set the chart value startupTaint.enabled=true, or remove the taint from the node and its node group";
+        "Turn on the chart values startupTaint.enabled, admissionPolicies.enabled and webhook.enabled, or remove the taint from the node and its node group";
       this.#report("the agent is not configured to remove it", remedy);
     } else if (!this.#isChecking) this.#schedule(CHECK_INTERVAL_MS);
   }
@@ -98,7 +98,7 @@ export class StartupTaint implements AgentListener {
   async #remove(): Promise<void> {
     const { logger, remove } = this.#options;
     try {
-      if (await remove(this.#stop.signal)) logger.info("Removed the startup taint", { taint: STARTUP_TAINT });
+      if (await remove(this.#stop.signal)) logger.info("Removed the startup taint");
       this.#setNotice(undefined);
     } catch (error) {
       if (this.#stop.signal.aborted) return;
@@ -111,7 +111,7 @@ export class StartupTaint implements AgentListener {
 
   #report(reason: string, remedy: string): void {
     if (!this.#isTainted) return;
-    const message = `The taint ${STARTUP_TAINT} keeps pods off the node, because ${reason}`;
+    const message = `The startup taint keeps pods off the node, because ${reason}`;
     this.#setNotice({ kind: "StartupTaintKept", subject: this.#options.node, message, remedy });
   }
 

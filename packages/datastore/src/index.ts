@@ -40,7 +40,7 @@ export {
   runtimeNetworkError,
   withdrawNodeNetwork,
 } from "./drivers/kubernetes/node-network.ts";
-export { removeStartupTaint } from "./drivers/kubernetes/startup-taint.ts";
+export { freeNode, isAddedTaint, isStartupTaint, removeStartupTaint } from "./drivers/kubernetes/startup-taint.ts";
 export { openPodAddressWriter, type PodAddressWriter } from "./drivers/kubernetes/pod-address-writer.ts";
 export { FELIX_SYNCER_KINDS } from "./syncer/syncer-kinds.ts";
 export { adoptNets, type Managed, ownsAtomicNets } from "./drivers/kubernetes/writer/field-owners.ts";

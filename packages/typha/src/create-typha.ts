@@ -31,6 +31,9 @@ import { createServerMetrics } from "./server/server-metrics.ts";
 import { DEFAULT_SERVER_SETTINGS } from "./server/settings.ts";
 import { SyncServer } from "./server/sync-server.ts";
 import type { TlsMaterial } from "./server/tls-material.ts";
+import { type TaintCluster, taintCluster } from "./startup-taint/taint-cluster.ts";
+import type { TaintReviewOptions } from "./startup-taint/taint-review.ts";
+import { TaintSweeper } from "./startup-taint/taint-sweeper.ts";
 
 /** Dependencies that the host process provides to Typha, such as the clock and logger. The caller owns them. */
 export interface TyphaDependencies extends DatastoreOpeners, AuthDependencies, DaemonRuntime {
@@ -83,7 +86,22 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
   /** Loads the webhook on demand, so that a Typha without it does not pay for its code. */
   async function startWebhook(): Promise<HttpServerHandle> {
     const { serveRefusals } = await import("./webhook/webhook-server.ts");
-    return serveRefusals({ ...deps, config, datastore, pipeline: parts.felix });
+    return serveRefusals({ ...deps, config, datastore, pipeline: parts.felix, taint: taintOptions });
+  }
+
+  function taintOptions(signal: AbortSignal): TaintReviewOptions & { readonly cluster: TaintCluster } {
+    const { felix, nodes } = parts;
+    return {
+      logger: deps.logger,
+      cluster: taintCluster(auth.fetch, config.K8sNamespace, signal),
+      hasPolicy: () => felix.hasEnforcedPolicy,
+      taintedNodes: () => (felix.cache.wasInSync && nodes.taintedNodes()) || [],
+    };
+  }
+
+  function sweepTaints(daemonSet: string): void {
+    const sweeper = new TaintSweeper({ ...taintOptions(stopping.signal), clock: deps.clock, daemonSet });
+    void sweeper.run(stopping.signal);
   }
 
   function serveAdmin(): HttpServerHandle | undefined {
@@ -141,6 +159,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
       listener.start();
       balancer?.start();
       void parts.scaler?.run(stopping.signal);
+      if (config.AgentDaemonSet !== "") sweepTaints(config.AgentDaemonSet);
       history.start(() => fleet.measure());
       void fleet.fleet.keepHistories(stopping.signal);
       health.report();

@@ -204,22 +204,76 @@ webhooks:
     rules:
       {{- include "bulrush.admission.policyKinds" "UPDATE, DELETE" | nindent 6 }}
   {{- end }}
-{{- if include "bulrush.restore.enabled" . }}
+{{- if include "bulrush.startupTaint.isAdded" . }}
+{{- $_ := set $clients "taint" $clients.validate }}
 ---
-# The role is installed with the admission policies and its binding with the webhook, so the manager needs both.
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingWebhookConfiguration
+metadata:
+  name: bulrush
+  labels:
+    {{- include "bulrush.labels" (list . "calico-typha") | nindent 4 }}
+  {{- with $annotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+webhooks:
+  # Nodes must be able to join while Typha is down, because Typha may need one of them.
+  - name: startup-taint.bulrush.io
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Ignore
+    timeoutSeconds: 5
+    {{- include "bulrush.webhook.clientConfig" (list . "taint" $clients) | nindent 4 }}
+    matchConditions:
+      {{- include "bulrush.startupTaint.covers" . | nindent 6 }}
+    rules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE]
+        resources: [nodes]
+  # An upgrade or a rollback that turns the taint off updates Typha's ServiceAccount before it takes away Typha's pods and
+  # rights. Typha frees the Nodes that it tainted before it admits that write.
+  - name: free-nodes.bulrush.io
+    admissionReviewVersions: [v1]
+    sideEffects: NoneOnDryRun
+    failurePolicy: Ignore
+    timeoutSeconds: 20
+    {{- include "bulrush.webhook.clientConfig" (list . "taint" $clients) | nindent 4 }}
+    namespaceSelector:
+      matchLabels: {kubernetes.io/metadata.name: {{ quote .Release.Namespace }}}
+    objectSelector:
+      matchLabels: {bulrush.io/startup-taint: enabled}
+    matchConditions:
+      - name: turns-the-taint-off
+        expression: >-
+          request.name == 'bulrush-typha' &&
+          (object == null || !object.metadata.?labels[?'bulrush.io/startup-taint'].hasValue())
+    rules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [UPDATE, DELETE]
+        resources: [serviceaccounts]
+{{- end }}
+{{- /* These roles are installed with the admission policies and their bindings with the webhook, so each right needs both. */}}
+{{- $bindings := dict }}
+{{- if include "bulrush.restore.enabled" . }}{{ $_ := set $bindings "bulrush-restore" "bulrush-manager" }}{{ end }}
+{{- if include "bulrush.startupTaint.isAdded" . }}{{ $_ := set $bindings "bulrush-free-nodes" "bulrush-typha" }}{{ end }}
+{{- range $role, $account := $bindings }}
+---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: bulrush-restore
+  name: {{ $role }}
   labels:
-    {{- include "bulrush.labels" (list . "bulrush-admission") | nindent 4 }}
+    {{- include "bulrush.labels" (list $ "bulrush-admission") | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: bulrush-restore
+  name: {{ $role }}
 subjects:
   - kind: ServiceAccount
-    name: bulrush-manager
-    namespace: {{ .Release.Namespace | quote }}
+    name: {{ $account }}
+    namespace: {{ $.Release.Namespace | quote }}
 {{- end }}
 {{- end }}

@@ -35,6 +35,9 @@ export interface AdmissionDecision {
   readonly allowed: boolean;
   readonly status?: { readonly code: number; readonly message: string; readonly details?: object };
   readonly warnings: readonly string[];
+  /** A mutating webhook's JSON patch, in Base64. */
+  readonly patch?: string;
+  readonly patchType?: "JSONPatch";
 }
 
 export interface WebhookOptions extends FairWorkersOptions {
@@ -45,6 +48,14 @@ export interface WebhookOptions extends FairWorkersOptions {
   readonly path: `/${string}`;
   /** If this rejects, the response has an error status, and the API server admits the object. */
   readonly decide: (review: Review) => Promise<AdmissionDecision>;
+  /**
+   * A second webhook, which is served only with a token. It does not wait for a worker thread, so register it only for
+   * objects that tenants cannot write.
+   */
+  readonly trusted?: {
+    readonly path: `/${string}`;
+    readonly decide: (body: Buffer, signal: AbortSignal) => Promise<AdmissionDecision>;
+  };
   readonly onUnauthorized: () => void;
 }
 
@@ -62,7 +73,7 @@ const TIMEOUT_SECONDS = { default: 10, max: 30 };
 /**
  * Serves `POST /PATH/TOKEN`. API servers rarely present a client certificate, so the token identifies them.
  *
- * The main thread never parses a review. A body is read only in its turn, so waiting reviews take little memory.
+ * The main thread never parses a tenant's review. A body is read only in its turn, so waiting reviews take little memory.
  */
 export function serveWebhook(options: WebhookOptions): HttpServerHandle {
   const { config, clock, logger } = options;
@@ -74,8 +85,11 @@ export function serveWebhook(options: WebhookOptions): HttpServerHandle {
     // The file is read for each request, so that a new token needs no restart.
     const token = readIfExists(config.WebhookTokenFile)?.trim() || undefined;
     const [path = "", query = ""] = (request.url ?? "").split("?");
+    const trusted = options.trusted && path.startsWith(options.trusted.path) ? options.trusted : undefined;
     // Comparing digests keeps the time of the comparison independent of the token.
-    if (token !== undefined && hash("sha256", path) !== hash("sha256", `${options.path}/${token}`)) {
+    const hasToken =
+      token !== undefined && hash("sha256", path) === hash("sha256", `${(trusted ?? options).path}/${token}`);
+    if (!hasToken && (token !== undefined || trusted !== undefined)) {
       options.onUnauthorized();
       throw httpError(403, "The path does not have the webhook's token");
     }
@@ -89,7 +103,7 @@ export function serveWebhook(options: WebhookOptions): HttpServerHandle {
     const headText = head.toString("latin1", 0, HEAD_BYTES);
     const uid = /"uid": ?"([^"]*)"/.exec(headText)?.[1];
     const namespace = /"namespace": ?"([^"]*)"/.exec(headText)?.[1] ?? "";
-    const decision = await options.decide({
+    const review: Review = {
       namespace,
       isAuthenticated: token !== undefined,
       timeoutMs,
@@ -101,7 +115,10 @@ export function serveWebhook(options: WebhookOptions): HttpServerHandle {
         return result;
       },
       isRunning: () => workers.isRunning(namespace),
-    });
+    };
+    const decision = trusted
+      ? await trusted.decide(await readBody(request, head), signal)
+      : await options.decide(review);
     return { apiVersion: "admission.k8s.io/v1", kind: "AdmissionReview", response: { uid, ...decision } };
   }
 

@@ -174,6 +174,7 @@ const ROWS: readonly Row[] = [
   ["BGPRequired", BOOL, false],
   ["LimitsConfigMapEnabled", BOOL, false],
   ["ScaleDeployment", TEXT, ""],
+  ["AgentDaemonSet", TEXT, ""],
   ["ShutdownTimeoutSecs", SECONDS, 300],
   ["ShutdownConnectionDropIntervalMaxSecs", SECONDS, 1],
   ["K8sServicePollIntervalSecs", SECONDS, 30],

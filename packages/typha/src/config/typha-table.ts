@@ -100,7 +100,7 @@ export const TYPHA_TABLE = {
   },
 
   AdminPort: { type: port(), default: 9097, doc: "Port of the admin API; 0 disables it." },
-  WebhookPort: { type: port(), default: 5475, doc: "Port of the validating webhook, on `ServerHost`." },
+  WebhookPort: { type: port(), default: 5475, doc: "Port of the admission webhooks, on `ServerHost`." },
   BGPRequired: {
     type: bool(),
     default: false,
@@ -110,6 +110,10 @@ export const TYPHA_TABLE = {
     type: text(),
     default: "kubernetes.io/os != 'windows'",
     doc: "Calico selector for the nodes that should run an agent. `bulrushctl wait` fails while one of them has no connected agent. With etcd or a directory, a host without a Node counts if the selector matches a HostEndpoint that names it.",
+  },
+  AgentDaemonSet: {
+    type: text(),
+    doc: "The agents' DaemonSet in `K8sNamespace`. If set, Typha removes the [startup taint](../how-to/startup-taint.md) that it added from a Node that gets no pod of it.",
   },
   ReplicaName: {
     type: text(),

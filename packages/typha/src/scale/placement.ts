@@ -4,20 +4,9 @@
  * https://kubernetes.io/docs/concepts/scheduling-eviction/assign-pod-node/. It ignores free resources, because Typha's
  * priority lets it preempt other pods.
  */
-import type {
-  V1LabelSelector,
-  V1Node,
-  V1NodeSelectorRequirement,
-  V1NodeSelectorTerm,
-  V1Pod,
-  V1PodSpec,
-  V1Taint,
-  V1Toleration,
-} from "@kubernetes/client-node";
+import type { V1Node, V1Pod } from "@kubernetes/client-node";
+import { canSchedule, selects } from "./scheduling.ts";
 
-type Labels = Readonly<Record<string, string | undefined>>;
-
-const CORDON: V1Taint = { key: "node.kubernetes.io/unschedulable", effect: "NoSchedule" };
 const NOT_READY = "node.kubernetes.io/not-ready";
 const REVISION_LABEL = "pod-template-hash";
 
@@ -85,48 +74,5 @@ export class Placement {
     this.#usable.add(name);
     // Anti-affinity does not restrict a node that lacks the label.
     for (const [key, domains] of this.#domains) domains.add(labels[key] ?? `node/${name}`);
-  }
-}
-
-function canSchedule({ nodeSelector = {}, affinity, tolerations = [] }: Partial<V1PodSpec>, node: V1Node): boolean {
-  if (!selects({ matchLabels: nodeSelector }, node.metadata?.labels ?? {})) return false;
-  const terms = affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms;
-  if (terms !== undefined && !terms.some((term) => matchesTerm(term, node))) return false;
-  const taints = [...(node.spec?.taints ?? []), ...(node.spec?.unschedulable ? [CORDON] : [])];
-  return taints
-    .filter(({ effect }) => effect !== "PreferNoSchedule")
-    .every((taint) => tolerations.some((toleration) => tolerates(toleration, taint)));
-}
-
-function tolerates({ key, effect, operator, value = "" }: V1Toleration, taint: V1Taint): boolean {
-  if (key && key !== taint.key) return false;
-  if (effect && effect !== taint.effect) return false;
-  return operator === "Exists" || value === (taint.value ?? "");
-}
-
-function matchesTerm({ matchExpressions = [], matchFields = [] }: V1NodeSelectorTerm, { metadata }: V1Node): boolean {
-  if (matchExpressions.length === 0 && matchFields.length === 0) return false;
-  const fields = { "metadata.name": metadata?.name };
-  return selects({ matchExpressions }, metadata?.labels ?? {}) && selects({ matchExpressions: matchFields }, fields);
-}
-
-function selects({ matchLabels = {}, matchExpressions = [] }: V1LabelSelector, labels: Labels): boolean {
-  const hasLabels = Object.entries(matchLabels).every(([key, value]) => labels[key] === value);
-  return hasLabels && matchExpressions.every((requirement) => meets(requirement, labels[requirement.key]));
-}
-
-function meets({ operator, values = [] }: V1NodeSelectorRequirement, value: string | undefined): boolean {
-  if (value === undefined) return operator === "NotIn" || operator === "DoesNotExist";
-  switch (operator) {
-    case "In":
-      return values.includes(value);
-    case "NotIn":
-      return !values.includes(value);
-    case "Gt":
-      return Number(value) > Number(values[0]);
-    case "Lt":
-      return Number(value) < Number(values[0]);
-    default:
-      return operator === "Exists";
   }
 }

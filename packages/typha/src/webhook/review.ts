@@ -12,8 +12,10 @@ import {
 import type { CalicoGroupVersion } from "@bulrush/datastore";
 import { ENFORCED_KINDS, MIGRATED_BY } from "@bulrush/datastore/api-group";
 import {
+  applyDefaults,
   CALICO_CRD_V1,
   CALICO_V3,
+  errorAt,
   fieldsOf,
   FORCE_DELETE_ANNOTATION,
   type Issue,
@@ -122,7 +124,10 @@ function findProblems(
   return { problems, demand: item && !problems.some(isError) ? demandOf(item) : undefined };
 }
 
-/** Warns about a deadline that a write leaves in place, because its author may not know of it. */
+/**
+ * Refuses a write that keeps a pending deadline and changes what that deadline restores. Any other write that keeps it
+ * gets a warning, because its author may not know of it.
+ */
 function pendingDeadline({ object, oldObject }: AdmissionRequest, nowMs: number): Issue[] {
   const key = ROLLBACK_ANNOTATIONS.deadline;
   const deadline = object?.metadata.annotations?.[key];
@@ -131,8 +136,24 @@ function pendingDeadline({ object, oldObject }: AdmissionRequest, nowMs: number)
   const rollback = policy && readRollback(policy);
   if (!rollback || rollback.deadlineMs <= nowMs) return [];
   const outcome = rollback.previous ? "return to its previous spec" : "be deleted";
-  const message = `Policy ${policy.metadata.name} will ${outcome} at the deadline ${deadline}, despite this write. To keep it, run "bulrushctl confirm"`;
-  return [warningAt([], message)];
+  const fate = `Policy ${policy.metadata.name} will ${outcome} at the deadline ${deadline}`;
+  const stored = resourceOf(oldObject);
+  // A controller that removes its finalizer may also add empty fields to the spec.
+  const isDeleting = object?.metadata.deletionTimestamp !== undefined;
+  const isUndone = stored && !isDeleting && changesRestoredFields(stored, policy, rollback.metadata);
+  if (!isUndone) return [warningAt([], `${fate}, despite this write. To keep it, run "bulrushctl confirm"`)];
+  const remedy = `Try again once the pending change has ended: wait for the deadline, or run "bulrushctl confirm" or "bulrushctl rollback"`;
+  return [errorAt([], `${fate}, which would undo this write. ${remedy}`)];
+}
+
+/** `restored` has the labels and annotations that the deadline restores, by keys such as `labels/team`. */
+function changesRestoredFields(stored: Resource, written: Resource, restored: JsonObject = {}): boolean {
+  const changesMetadata = (["labels", "annotations"] as const).some((field) => {
+    const names = Object.keys({ ...stored.metadata[field], ...written.metadata[field] });
+    const changed = names.filter((name) => stored.metadata[field]?.[name] !== written.metadata[field]?.[name]);
+    return changed.some((name) => `${field}/${name}` in restored);
+  });
+  return changesMetadata || !sameValue(applyDefaults(stored).spec, applyDefaults(written).spec);
 }
 
 function contentOf({ metadata: _metadata, status: _status, ...content }: Submitted): JsonObject {

@@ -35,8 +35,16 @@ DaemonSet hooks and would leave one behind if interrupted.
 - apiGroups: [policy.networking.k8s.io]
   resources: [clusternetworkpolicies/status, adminnetworkpolicies/status, baselineadminnetworkpolicies/status]
   verbs: [patch]
+{{- if include "bulrush.startupTaint.isAdded" . }}
+{{ include "bulrush.startupTaint.hookRules" . }}
+{{- end }}
 {{- end }}
 {{- if .Values.cleanupOnUninstall -}}
+{{- $freesNodes := include "bulrush.startupTaint.isAdded" . }}
+{{- if $freesNodes -}}
+{{ include "bulrush.startupTaint.confinement" (dict "root" . "name" "bulrush-cleanup" "account" "bulrush-cleanup" "hook" "post-delete") }}
+---
+{{ end -}}
 {{ include "bulrush.rbac" (dict "root" . "name" "bulrush-cleanup" "hook" "post-delete"
   "Role" (include "bulrush.cleanup.rules" .) "ClusterRole" (include "bulrush.cleanup.clusterRules" .)) }}
 ---
@@ -129,5 +137,6 @@ spec:
         {{- include "bulrush.podLabels" (list . "bulrush-cleanup") | nindent 8 }}
     spec:
       {{- $args := list "cleanup-nodes" "-f" "/etc/bulrush/daemonset.yaml" "--owner-job" "bulrush-cleanup" "--timeout" (toString .Values.cleanupTimeoutSeconds) }}
+      {{- if $freesNodes }}{{ $args = append $args "--free-nodes" }}{{ end }}
       {{- include "bulrush.hookPod" (dict "root" . "name" "bulrush-cleanup" "args" $args "configMap" "bulrush-cleanup") | nindent 6 }}
 {{- end }}

@@ -14,7 +14,7 @@ Helm does not always get this far, so with access to the cluster, the chart also
 {{- define "bulrush.register.clusterRules" -}}
 {{- if include "bulrush.webhook.enabled" . }}
 - apiGroups: [admissionregistration.k8s.io]
-  resources: [validatingwebhookconfigurations]
+  resources: [validatingwebhookconfigurations, mutatingwebhookconfigurations]
   resourceNames: [bulrush]
   verbs: [get, patch]
 {{- end }}

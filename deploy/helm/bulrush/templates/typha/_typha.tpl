@@ -55,6 +55,9 @@ scheduler would put an evicted replica back on the node that is being drained, a
 - {name: TYPHA_SCALEDEPLOYMENT, value: calico-typha}
 {{- end }}
 - {name: TYPHA_AGENTNODESELECTOR, value: {{ include "bulrush.agent.nodeSelector" . | quote }}}
+{{- if include "bulrush.startupTaint.isAdded" . }}
+- {name: TYPHA_AGENTDAEMONSET, value: bulrush-agent}
+{{- end }}
 {{- if include "bulrush.bgp" . }}
 - {name: TYPHA_BGPREQUIRED, value: "true"}
 {{- end }}

@@ -32,6 +32,10 @@
 # Lets bulrushctl in a Typha pod read the admin API.
 {{ include "bulrush.viewer.rules" . }}
 {{- end -}}
-{{ include "bulrush.rbac" (dict "root" . "name" "bulrush-typha" "component" "calico-typha" "Role" (include "bulrush.typha.namespaceRules" .) "ClusterRole" (include "bulrush.typha.rules" .)) }}
+{{- $objects := include "bulrush.rbac" (dict "root" . "name" "bulrush-typha" "component" "calico-typha" "Role" (include "bulrush.typha.namespaceRules" .) "ClusterRole" (include "bulrush.typha.rules" .)) | splitList "\n---\n" }}
+{{- $account := first $objects | fromYaml }}
+{{- /* Typha frees the Nodes that it tainted when this label goes: see free-nodes.bulrush.io in webhook.yaml. */}}
+{{- if include "bulrush.startupTaint.isAdded" . }}{{ $_ := set $account.metadata.labels "bulrush.io/startup-taint" "enabled" }}{{ end -}}
+{{ prepend (rest $objects) (toYaml $account) | join "\n---\n" }}
 ---
 {{ include "bulrush.rbac" (dict "root" . "name" "bulrush-viewer" "ClusterRole" (include "bulrush.viewer.rules" .)) }}

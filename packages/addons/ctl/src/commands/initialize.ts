@@ -25,6 +25,7 @@ export const initialize: Command = {
     "initialize [--preflight] [--install-crds] [--generate SECRETS] [--claim MODE] [--cluster-type TYPE] [--calico-version VERSION]",
     "initialize --register --generate SECRETS",
     "initialize --release-replicas",
+    "initialize --free-nodes",
   ],
   description: [
     "Create the `default` ClusterInformation and the `default`, `kube-admin` and `kube-baseline` tiers if they do not exist. Typha does this at startup if it has write access (TYPHA_INITIALIZEDATASTORE). Use this command when Typha is read-only.",
@@ -62,6 +63,10 @@ export const initialize: Command = {
       name: "release-replicas",
       doc: "Only remove the field owners of Typha's replica count, so that an apply neither resets it nor conflicts.",
     },
+    {
+      name: "free-nodes",
+      doc: "Only remove the startup taints that Typha added, unless its webhook is still registered.",
+    },
     { name: "namespace", value: "NAME", doc: "Namespace of the Secrets, the claim and Typha. Default: kube-system." },
     { name: "typha-cn", value: "NAME", doc: "Common name of Typha's certificate. Default: typha-server." },
     { name: "node-cn", value: "NAME", doc: "Common name of the agents' certificate. Default: typha-client." },
@@ -75,6 +80,10 @@ export const initialize: Command = {
     const secrets = secretsOf(args);
     if (args.has("release-replicas")) {
       await releaseReplicas(io, secrets.namespace);
+      return 0;
+    }
+    if (args.has("free-nodes")) {
+      await (await import("../install/free-nodes.ts")).freeNodes(io);
       return 0;
     }
     // Imported on demand because the Kubernetes client library is slow to load.

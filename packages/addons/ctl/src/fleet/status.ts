@@ -8,7 +8,8 @@ import type { CommandIo, Output } from "../cli/io.ts";
 import { findInstallation, type Installation } from "../cluster/installation.ts";
 import { usageError } from "../errors.ts";
 import { timeoutMsOf, timeoutOption } from "../cli/option-values.ts";
-import { probePolicy, probeWebhook, readProbePods } from "../install/probe-policy.ts";
+import { probePolicy, readProbePods } from "../install/probe-policy.ts";
+import { checkWebhook, probeWebhook } from "../install/probe-webhook.ts";
 import { printValue, withOutputFormat } from "../output/format.ts";
 import { formatSummary, printTable, type Table, type TableFormat } from "../output/table.ts";
 import { addressesLocalHost, addressesLocalTypha } from "../standalone/find-host.ts";
@@ -50,6 +51,7 @@ export const status: Command = withOutputFormat({
   description: [
     "Show the Typhas with their connections and limits, the manager, missing or lagging agents, pods that are blocked or on which policy cannot be enforced, rejected objects, BGP sessions and certificate expiry, and the cluster's size, versions and features in use. Causes come first, with their effect on traffic and a remedy. -o wide also lists the problems that follow from them, every problem instead of the first few of each kind, and the warning that the manager has no volume.",
     `With a manager, also show how many workloads of each namespace are isolated for ingress and for egress, which means that policy denies by default. The default format lists the ${MAX_SHOWN_NAMESPACES} namespaces with the most open workloads.`,
+    "If you may create NetworkPolicies in the release's namespace, also check with a dry run that the API server reaches Typha's webhook.",
     "Exits with 1 if any problem is an error, if no Typha responds, or if no agent is connected. Warnings do not affect the exit code. The manager's problems are warnings, unless policy status or the restore of expired changes cannot run.",
     "On a standalone host, show the local agent's endpoints, failsafe ports and problems instead. A kubeconfig takes precedence, unless you set --socket or DATASTORE_TYPE=file. So does a running bulrush-typha.service, unless you set --socket.",
   ],
@@ -90,10 +92,12 @@ async function runStatus(args: Arguments, io: CommandIo, format: Format): Promis
   const failures = isInstallation
     ? await probe(await findInstallation(args, io), view.healthy, timeoutMs, isData ? { ...io, out: io.err } : io)
     : [];
+  // The probe has its own check, which fails the test.
+  const webhookProblems = installation === undefined || isInstallation ? [] : await checkWebhook(installation, pods);
   const remainingMs = timeoutMs - (performance.now() - startMs);
   const manager = await awaitManager(installation, args, io, view.healthy ? remainingMs : 0);
   const healthy = view.healthy && failures.length === 0 && isManagerHealthy(manager);
-  const problems = [...failures, ...view.problems, ...manager.problems];
+  const problems = [...failures, ...view.problems, ...webhookProblems, ...manager.problems];
   const isolation = await readIsolation(manager.client);
   const fleet = { ...view, healthy, managers: manager.replicas, isolation: isolation.view, problems };
   const clients = facts.replicas

@@ -22,6 +22,7 @@ import { inputError } from "../errors.ts";
 import { readDaemonSetState } from "./daemon-set-state.ts";
 import { kubernetesSettings, request } from "../cluster/connection.ts";
 import { podName } from "../cluster/pods.ts";
+import { freeNodes } from "./free-nodes.ts";
 import { connect, HOOK_FIELD_MANAGER, type Progress, requestIfFound, waitFor } from "./kubernetes.ts";
 import { CONTROL_POLICY, PROBE } from "./probe-policy.ts";
 
@@ -31,7 +32,7 @@ const DEFAULT_TIMEOUT_SECONDS = 180;
 const MAX_PROBE_EXIT_MS = 20_000;
 
 export const cleanupNodes: Command = {
-  usage: ["cleanup-nodes -f FILE [--owner-job NAME] [--timeout DURATION]"],
+  usage: ["cleanup-nodes -f FILE [--owner-job NAME] [--free-nodes] [--timeout DURATION]"],
   description: [
     "Creates the DaemonSet in FILE, whose pods become ready when their node is clean, waits for them, and deletes it. Does not wait for unreachable nodes. Names the nodes that were not cleaned and exits with 1 if there are any. `helm uninstall` runs this command.",
   ],
@@ -42,6 +43,7 @@ export const cleanupNodes: Command = {
       value: "NAME",
       doc: "Job that owns the DaemonSet, so that it is garbage collected if this command is killed.",
     },
+    { name: "free-nodes", doc: "First remove the startup taints that Typha added, as `initialize --free-nodes` does." },
     timeoutOption("Time to wait", DEFAULT_TIMEOUT_SECONDS),
   ],
   examples: [
@@ -60,6 +62,8 @@ async function run(args: Arguments, io: CommandIo): Promise<number> {
   const deleteDaemonSet = (): Promise<unknown> =>
     requestIfFound(`delete DaemonSet ${namespace}/${name}`, apps.deleteNamespacedDaemonSet({ namespace, name }));
 
+  // Cleaning the nodes matters more, so a failure here must not stop it.
+  if (args.has("free-nodes")) await freeNodes(io).catch((error: unknown) => reportWarnings([messageOf(error)], io));
   const job = args.get("owner-job");
   if (job !== undefined) metadata.ownerReferences = [await referenceToJob(kube, namespace, job)];
   await deleteOtherHooks(kube, namespace).catch((error: unknown) => reportWarnings([messageOf(error)], io));

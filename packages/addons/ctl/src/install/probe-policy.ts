@@ -9,7 +9,6 @@
  * there being no policy at first, so that the test also works in a namespace that denies traffic by default.
  */
 import { messageOf } from "@bulrush/base";
-import { docsLink } from "@bulrush/base/docs";
 import { TypedKubeClient } from "@bulrush/kube/typed-client";
 import { AppsV1Api, CoreV1Api, NetworkingV1Api, type V1Pod } from "@kubernetes/client-node";
 import type { CommandIo } from "../cli/io.ts";
@@ -61,39 +60,6 @@ export async function probePolicy(
       summary: "Waiting for the probe's policy to deny a connection",
       pending: [
         `A connection ${path} succeeded, although NetworkPolicy ${PROBE} does not allow it. Either policy is not enforced, or another policy allows all traffic in namespace ${namespace}`,
-      ],
-    };
-  });
-}
-
-/**
- * Checks with a dry run that the webhook refuses a misspelled field, because an API server ignores a webhook that it
- * cannot call. Returns the problems that remain at the timeout; empty on success or if the chart has no webhook.
- */
-export function probeWebhook(
-  { namespace, transport }: Installation,
-  io: Pick<CommandIo, "out">,
-  timeoutMs: number,
-): Promise<readonly string[]> {
-  const api = new TypedKubeClient(transport).makeApiClient(NetworkingV1Api);
-  const applied = JSON.stringify({ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", spec: { ingres: [] } });
-  const body = [
-    { op: "add", path: "/metadata/annotations/kubectl.kubernetes.io~1last-applied-configuration", value: applied },
-  ];
-  return waitFor(io, timeoutMs, async (): Promise<Progress> => {
-    const dryRun = api.patchNamespacedNetworkPolicy({ namespace, name: PROBE, dryRun: "All", body });
-    const admitted = await request(
-      `patch NetworkPolicy ${namespace}/${PROBE}`,
-      dryRun.catch((error: unknown) => {
-        if (!messageOf(error).includes('"validate.bulrush.io" denied')) throw error;
-      }),
-    );
-    if (!admitted) return { summary: "The webhook refused an invalid policy", pending: [] };
-    if (!admitted.metadata?.labels?.["bulrush.io/webhook"]) return { summary: "The webhook is off", pending: [] };
-    return {
-      summary: "Waiting for the webhook to refuse an invalid policy",
-      pending: [
-        `The API server admitted an invalid policy, so it cannot reach Typha's webhook, does not trust its certificate or has the wrong token. See ${docsLink("reference/admission.md#verify-the-webhook")}`,
       ],
     };
   });

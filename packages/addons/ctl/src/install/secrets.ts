@@ -2,18 +2,13 @@
 import { randomBytes } from "node:crypto";
 import { systemClock } from "@bulrush/base";
 import { docsLink } from "@bulrush/base/docs";
-import {
-  AdmissionregistrationV1Api,
-  CoreV1Api,
-  PatchStrategy,
-  setHeaderOptions,
-  type V1ObjectMeta,
-} from "@kubernetes/client-node";
+import { CoreV1Api, PatchStrategy, setHeaderOptions, type V1ObjectMeta } from "@kubernetes/client-node";
 import type { CommandIo } from "../cli/io.ts";
 import { kubernetesSettings, request } from "../cluster/connection.ts";
 import { inputError } from "../errors.ts";
 import { createAuthority, isIssued } from "./certificates.ts";
 import { connect, HOOK_FIELD_MANAGER, requestIfFound } from "./kubernetes.ts";
+import { registerWebhooks, type WebhookCredentials } from "./register-webhooks.ts";
 
 /** Objects that are replaced together. */
 export type SecretGroup =
@@ -63,7 +58,6 @@ const MANAGER_WEBHOOK = {
   values: "manager.webhookCaBundle and manager.webhookToken",
 } as const;
 type WebhookServer = typeof TYPHA_WEBHOOK | typeof MANAGER_WEBHOOK;
-const REGISTRATION = "bulrush";
 const NAME_LABEL = "app.kubernetes.io/name";
 /** cert-manager sets this on the Secrets that it maintains, and would undo a write to them. */
 const CERT_MANAGER_ANNOTATION = "cert-manager.io/certificate-name";
@@ -178,39 +172,13 @@ export async function registerSecrets(io: CommandIo, options: SecretOptions): Pr
     if (stored.isOwn) await store.patch(name, { metadata: { ownerReferences } }, PatchStrategy.MergePatch);
     generated.set(name, stored.files);
   }
-  const clientConfigs = new Map<string | undefined, object>();
+  const credentials = new Map<string | undefined, WebhookCredentials>();
   for (const { service, verb, secrets } of [TYPHA_WEBHOOK, MANAGER_WEBHOOK]) {
     const ca = generated.get(`${secrets}-certs`)?.["ca.crt"];
     const token = generated.get(`${secrets}-token`)?.["token"];
-    if (ca === undefined && token === undefined) continue;
-    clientConfigs.set(service, { caBundle: ca && btoa(ca), service: token && { path: `/${verb}/${token}` } });
+    if (ca !== undefined || token !== undefined) credentials.set(service, { verb, ca, token });
   }
-  if (clientConfigs.size === 0) return;
-  const admission = kube.makeApiClient(AdmissionregistrationV1Api);
-  const patch = (body: object, strategy: PatchStrategy) =>
-    request(
-      "patch ValidatingWebhookConfiguration bulrush",
-      admission.patchValidatingWebhookConfiguration(
-        { name: REGISTRATION, body, fieldManager: HOOK_FIELD_MANAGER },
-        setHeaderOptions("Content-Type", strategy),
-      ),
-    );
-  const registration = await request(
-    `get ValidatingWebhookConfiguration ${REGISTRATION}`,
-    admission.readValidatingWebhookConfiguration({ name: REGISTRATION }),
-  );
-  const webhooks = (registration.webhooks ?? [])
-    .map(({ name, clientConfig }) => ({ name, clientConfig: clientConfigs.get(clientConfig.service?.name) }))
-    .filter(({ clientConfig }) => clientConfig !== undefined);
-  const { metadata } = await patch({ webhooks }, PatchStrategy.StrategicMergePatch);
-  // Give up the fields, or Helm 4's server-side apply would conflict once the values provide a CA or a token.
-  const index = metadata?.managedFields?.findIndex(({ manager }) => manager === HOOK_FIELD_MANAGER) ?? -1;
-  if (index >= 0) {
-    const path = `/metadata/managedFields/${index}`;
-    const isOwn = { op: "test", path: `${path}/manager`, value: HOOK_FIELD_MANAGER };
-    await patch([isOwn, { op: "remove", path }], PatchStrategy.JsonPatch);
-  }
-  await io.out.write("ValidatingWebhookConfiguration bulrush configured\n");
+  if (credentials.size > 0) await registerWebhooks(io, kube, credentials);
 }
 
 /** Reads and writes the Secrets and the ConfigMaps of one namespace. Methods throw CtlError if a request fails. */

@@ -1,5 +1,5 @@
 export { type CliResult, runCli, spawnCli } from "./run-cli.ts";
-export { probeWebhook } from "../install/probe-policy.ts";
+export { checkWebhook, probeWebhook } from "../install/probe-webhook.ts";
 export { FOUND_BY_KUBECTL, writeKubectlDirectory } from "./kubectl-directory.ts";
 export { KUBECONFIG_OPTIONS, optionsOf } from "../cli/cluster-options.ts";
 export { COMMANDS } from "../commands/table.ts";

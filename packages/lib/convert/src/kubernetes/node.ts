@@ -11,7 +11,7 @@ import {
   type NodeResource,
   type NodeSpec,
   parseAsNumber,
-  STARTUP_TAINT,
+  STARTUP_TAINT_KEYS,
   warningAt,
 } from "@bulrush/model";
 import { normalizeCidr } from "../item/addresses.ts";
@@ -74,7 +74,7 @@ export function convertKubernetesNode(
     wireguardPublicKeyV6: publicKeyV6,
     podCIDRs: podCIDRs.length > 0 ? podCIDRs : undefined,
     podNetworkAddresses: podCIDRs.length > 0 ? reserved.flat().filter((address) => address !== undefined) : undefined,
-    hasStartupTaint: hasTaint(node, STARTUP_TAINT) ? true : undefined,
+    hasStartupTaint: STARTUP_TAINT_KEYS.some((key) => hasTaint(node, key)) ? true : undefined,
   });
   const annotatedLabels = read("labels", json(isStringMap), "a JSON object of strings");
   const resource: NodeResource = {

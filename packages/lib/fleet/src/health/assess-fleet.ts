@@ -1,7 +1,7 @@
 /** The one definition of a healthy fleet, for Typha's API, the console, `status`, `wait` and `helm test`. */
 import { compareStrings, formatList, pluralize, printable, pushAll } from "@bulrush/base";
 import { docsLink } from "@bulrush/base/docs";
-import { BUILT_IN_TIERS, describeChanges, objectName, STARTUP_TAINT } from "@bulrush/model";
+import { BUILT_IN_TIERS, describeChanges, objectName } from "@bulrush/model";
 import { isToolClient, SHADOW_AGENT_INFO, NODE_REPORT_LIMITS, type NodeReport } from "@bulrush/proto";
 import { canMoveTo } from "../limits/connection-limit.ts";
 import { assessBgp } from "./assess-bgp.ts";
@@ -442,7 +442,7 @@ function keptTaint(node: string, agents: readonly ClientView[], isShadow: boolea
   const notices = agents.flatMap(({ nodeReport }) => nodeReport?.notices?.listed ?? []);
   if (notices.some(({ kind }) => kind === "StartupTaintKept")) return [];
   const kept = (reason: string, remedy: string): FleetProblem[] => {
-    const message = `Node ${node}: The taint ${STARTUP_TAINT} keeps pods off the node, because ${reason}`;
+    const message = `Node ${node}: The startup taint keeps pods off the node, because ${reason}`;
     return [warning("StartupTaintKept", node, message, remedy)];
   };
   if (agents.length > 0) return kept("its agent has not removed it yet", "If this persists, read the agent's log");
@@ -578,8 +578,8 @@ function unlistedPolicies(agents: readonly ClientView[], policies: ReadonlySet<s
 /**
  * Reports what keeps the manifests from being in effect on a replica's agents.
  *
- * @problem TyphaNotQueried Some agents use a replica that `bulrushctl wait` could not query. Remedy: Upgrade the
- * replicas of 0.2.0, use a kubeconfig, or set `--admin` for every replica.
+ * @problem TyphaNotQueried Some agents use a replica that `bulrushctl wait` could not query. Remedy: Use a
+ * kubeconfig, or set `--admin` for every replica.
  * @problem ManifestsNotStored A replica does not have the manifests. Remedy: Check that these versions were applied to
  * this cluster. Create the tier, if the message names one.
  * @problem ManifestsNotApplied Some agents have not applied the manifests yet. Remedy: Check their logs and CPU usage.
@@ -593,7 +593,7 @@ function rolloutProblems({ name, value, compared }: Replica, counts: (client: Cl
     );
   if (compared === undefined) {
     const message = `Cannot check the agents of ${names(agents)}: Typha ${name} serves them and could not be queried`;
-    const remedy = "If it runs 0.2.0, upgrade it, use a kubeconfig, or set --admin for each replica";
+    const remedy = "Use a kubeconfig, or set --admin for each replica";
     return agents.length === 0 ? [] : [error("TyphaNotQueried", name, message, remedy)];
   }
   if (compared.lacking.length > 0) {

@@ -138,3 +138,8 @@ export const LAST_TIER = "_last";
  * the prefix that the taint is temporary, also where its flags cannot be changed.
  */
 export const STARTUP_TAINT = "startup-taint.cluster-autoscaler.kubernetes.io/bulrush";
+/** The key of the startup taint on Karpenter's Nodes. Karpenter launches no further node because of a taint with this prefix. */
+export const KARPENTER_STARTUP_TAINT = "readiness.k8s.io/bulrush";
+export const STARTUP_TAINT_KEYS: readonly string[] = [STARTUP_TAINT, KARPENTER_STARTUP_TAINT];
+/** The value of a startup taint that Typha added. Any other belongs to the operator, and only an agent removes it. */
+export const ADDED_TAINT_VALUE = "added-by-typha";
