@@ -124,6 +124,14 @@ export function noPolicySuite(plugin: "ptp" | "bridge"): void {
       dataplane = await startCniDataplane(NO_POLICY, known);
     });
 
+    void test("has a network with the address of a pod that was deleted while the agent is down", async () => {
+      await dataplane.send(cniPod("early", 3, "open"));
+      await dataplane.stop();
+      lab.detach("early");
+      await assertStarts("successor", 3);
+      dataplane = await startCniDataplane(NO_POLICY, known);
+    });
+
     void test("cannot reach the node's loopback addresses by forging its source while the agent is down", async () => {
       await dataplane.stop();
       const veth = lab.attach(plugin, "forger", 7);
