@@ -1,12 +1,13 @@
 /**
  * Follows the getting-started and uninstall guides on each pod network. In between, it adds a node, probes every path of
  * harness/real-cluster/traffic.ts under no policy, deny and allow, replaces every pod under traffic, checks the logs,
- * alerts and `helm test`, drains Typha's node, and reboots with the CNI gate. The uninstall must leave nothing behind.
+ * alerts and `helm test`, drains Typha's node, and reboots. The uninstall must leave nothing behind. `--only` selects
+ * one of the shorter {@link STAGES}.
  */
 import assert from "node:assert/strict";
 import { progress } from "../harness/real-cluster/cache.ts";
 import type { Cluster } from "../harness/real-cluster/cluster.ts";
-import { expectReadiness, survivesWrongPluginDirectory } from "../harness/real-cluster/gate.ts";
+import { expectReadiness } from "../harness/real-cluster/gate.ts";
 import { followGuide, USE_CTL } from "../harness/real-cluster/guide.ts";
 import {
   expectAuthentication,
@@ -37,6 +38,7 @@ import { IS_OLDEST_PLATFORM } from "../harness/real-cluster/tools.ts";
 import { expectKubeletProbes } from "../harness/real-cluster/traffic.ts";
 import { withCluster } from "../harness/real-cluster/with-cluster.ts";
 import { deployWorkloads, isolate } from "../harness/real-cluster/workloads.ts";
+import { rebootAfterRollback, rebootWithLateAgent, rebootWithoutPolicy } from "./real-cluster-reboot.ts";
 import type { Scenario } from "./scenario.ts";
 
 /** Checks every network path and the kubelet's probes under each test policy. Returns the number of paths checked. */
@@ -86,7 +88,7 @@ async function withoutManager(cluster: Cluster, network: Network): Promise<Recor
 async function fullLifecycle(cluster: Cluster, network: Network): Promise<Record<string, number>> {
   await addNodes(cluster, network, 1);
   await install(cluster, network);
-  await expectMinimalCapabilities(cluster, network);
+  await expectMinimalCapabilities(cluster);
   await followGuide(cluster, "policy");
 
   // On Bulrush's own network, no pod starts before the agent.
@@ -97,11 +99,7 @@ async function fullLifecycle(cluster: Cluster, network: Network): Promise<Record
   let paths = await checkPolicies(cluster, "iptables");
   await expectQuietLogs(cluster);
 
-  if (network === "ptp") await survivesWrongPluginDirectory(cluster);
-  // `cniGate` keeps pods from starting after a reboot until policy is enforced. Enable it explicitly only for
-  // third-party CNI plugins, to verify that Bulrush networking turns it on by default.
-  const gate = isBuiltIn(network) ? "" : ",cniGate.enabled=true";
-  const rolloutConnections = await reconfigureUnderTraffic(cluster, `monitoring.enabled=true${gate}`);
+  const rolloutConnections = await reconfigureUnderTraffic(cluster, "monitoring.enabled=true");
   await startPrometheus(cluster);
   // Before Kubernetes 1.31, kube-proxy's nftables mode is alpha and disabled.
   paths += await checkPolicies(cluster, IS_OLDEST_PLATFORM ? "iptables" : "nftables");
@@ -114,9 +112,40 @@ async function fullLifecycle(cluster: Cluster, network: Network): Promise<Record
   await drainTyphaNode(cluster);
   const rebootConnections = await rebootUnderTraffic(cluster, 3);
   await expectReadiness(cluster, /used by the runtime/);
+  if (!isBuiltIn(network)) {
+    await rebootWithoutPolicy(cluster);
+    await rebootWithLateAgent(cluster);
+  }
   await uninstall(cluster, network);
   return { paths, rolloutConnections, rebootConnections };
 }
+
+interface Stage {
+  /** The default of `--network`. */
+  readonly network: Network;
+  run(cluster: Cluster, network: Network): Promise<Record<string, number> | void>;
+}
+
+/** The stages that `--only` selects. Each gets a new cluster without nodes. */
+const STAGES: Readonly<Record<string, Stage>> = {
+  "without-manager": { network: "bulrush", run: withoutManager },
+  reboot: {
+    network: "bridge",
+    async run(cluster, network) {
+      await addNodes(cluster, network, 1);
+      await install(cluster, network);
+      await rebootWithLateAgent(cluster);
+      await rebootWithoutPolicy(cluster);
+    },
+  },
+  rollback: {
+    network: "bridge",
+    async run(cluster, network) {
+      await addNodes(cluster, network, 1);
+      await rebootAfterRollback(cluster);
+    },
+  },
+};
 
 export const realCluster: Scenario = {
   name: "real-cluster",
@@ -125,9 +154,15 @@ export const realCluster: Scenario = {
   outsideLab: true,
   skip: skipWithoutRoot,
   async run({ quick, only, network: selected = quick ? "bulrush" : undefined }) {
-    if (only?.some((stage) => stage !== "without-manager")) throw new Error("--only must be without-manager");
-    if (only !== undefined) return withCluster((cluster) => withoutManager(cluster, selected ?? "bulrush"));
     const figures: Record<string, number> = {};
+    if (only !== undefined) {
+      const stages = only.map(
+        (name) => STAGES[name] ?? assert.fail(`--only is '${name}', expected one of ${Object.keys(STAGES).join(", ")}`),
+      );
+      for (const stage of stages)
+        Object.assign(figures, await withCluster((cluster) => stage.run(cluster, selected ?? stage.network)));
+      return figures;
+    }
     const networks: Network[] = selected === undefined ? ["ptp", "bridge", "bulrush"] : [selected];
     for (const network of networks) {
       progress(`Network: ${network}`);

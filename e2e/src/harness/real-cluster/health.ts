@@ -5,7 +5,7 @@ import { waitFor } from "@bulrush/testkit";
 import { progress } from "./cache.ts";
 import type { Cluster } from "./cluster.ts";
 import { CLUSTER_WAIT } from "./deadline.ts";
-import { BULRUSH_PODS, isBuiltIn, type Network } from "./install.ts";
+import { BULRUSH_PODS } from "./install.ts";
 import { REPOSITORY } from "../paths.ts";
 
 /** Fails if a current Typha, manager or agent pod has restarted or has logged anything but an info line. */
@@ -18,12 +18,12 @@ export async function expectQuietLogs(cluster: Cluster): Promise<void> {
 }
 
 /**
- * Asserts that Typha and the manager have no capabilities, and the agent only NET_ADMIN, plus DAC_OVERRIDE if it
- * installs CNI plugins.
+ * Asserts that Typha and the manager have no capabilities, and the agent only NET_ADMIN, and DAC_OVERRIDE to
+ * install CNI plugins.
  */
-export async function expectMinimalCapabilities(cluster: Cluster, network: Network): Promise<void> {
+export async function expectMinimalCapabilities(cluster: Cluster): Promise<void> {
   // Bit numbers from linux/capability.h.
-  const agent = (1 << 12) | (isBuiltIn(network) ? 1 << 1 : 0);
+  const agent = (1 << 12) | (1 << 1);
   const masks = { "deployment/calico-typha": 0, "deployment/bulrush-manager": 0, "daemonset/bulrush-agent": agent };
   for (const [workload, mask] of Object.entries(masks)) {
     const status = await cluster.kubectl("exec", "--namespace=kube-system", workload, "--", "cat", "/proc/1/status");

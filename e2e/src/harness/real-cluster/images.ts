@@ -20,6 +20,7 @@ import { programVersion } from "@bulrush/base/version";
 import { execa } from "execa";
 import { CACHE, cached, progress, withLock } from "./cache.ts";
 import { corednsBinary, runtimePackages } from "./tools.ts";
+import { EARLIER, extractEarlierCommit } from "../earlier-release.ts";
 import { REPOSITORY } from "../paths.ts";
 
 /** Value for the Helm chart's `image.repository`. The images are preloaded on the nodes and never pulled. */
@@ -259,6 +260,36 @@ export async function buildImageStore(withBulrush: boolean): Promise<string> {
     }),
   );
   return join(store, "containerd");
+}
+
+/** The chart of the earlier release, and archives of its images for `Cluster.importImage()`. */
+interface EarlierRelease {
+  readonly chart: string;
+  /** The value for `image.repository`. */
+  readonly repository: string;
+  readonly archives: readonly string[];
+}
+
+/** Builds the earlier release from the Git history, once. */
+export async function buildEarlierRelease(): Promise<EarlierRelease> {
+  const builder = await builderDirectory();
+  const repository = `${REGISTRY}-earlier`;
+  const targets = ["typha", "agent"];
+  const cache = await cached("earlier-images", [builder, repository, EARLIER.commit], (directory) =>
+    withLock("buildah", async () => {
+      const checkout = join(directory, "checkout");
+      await extractEarlierCommit(checkout);
+      cpSync(join(checkout, "deploy/docker/Dockerfile"), join(checkout, "Dockerfile"));
+      for (const target of targets) {
+        await buildTarget(builder, checkout, target);
+        const image = `${repository}/bulrush-${target}:${EARLIER.version}`;
+        await buildah(builder, "push", `localhost/${target}`, `docker-archive:${directory}/${target}.tar:${image}`);
+      }
+      cpSync(join(checkout, "deploy/helm/bulrush"), join(directory, "chart"), { recursive: true });
+      rmSync(checkout, { recursive: true });
+    }),
+  );
+  return { chart: join(cache, "chart"), repository, archives: targets.map((target) => join(cache, `${target}.tar`)) };
 }
 
 /** Clones an image store for a node. Layers are immutable and shared; only the databases are copied. */

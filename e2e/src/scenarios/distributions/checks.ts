@@ -18,8 +18,15 @@ const POLICY = {
   },
 };
 
-/** Starts three pods, and checks that a policy cuts off one of two clients in both IP families. Deletes them again. */
-export async function expectEnforcement(cluster: Cluster, { name }: ClusterNode): Promise<void> {
+/**
+ * Starts three pods, and checks that a policy cuts off one of two clients in both IP families. Deletes them again, after
+ * `whileEnforced`.
+ */
+export async function expectEnforcement(
+  cluster: Cluster,
+  { name }: ClusterNode,
+  whileEnforced?: () => Promise<void>,
+): Promise<void> {
   const server = pod("server", name, { command: ["httpd", "-f", "-p", String(SERVER_PORT)] });
   await cluster.apply(server, pod("friend", name), pod("stranger", name));
   await cluster.wait("condition=Ready", "pods", "--all");
@@ -36,6 +43,7 @@ export async function expectEnforcement(cluster: Cluster, { name }: ClusterNode)
   await cluster.apply(POLICY);
   await expectOutcome("stranger", "closed");
   await expectOutcome("friend", "open");
+  await whileEnforced?.();
   await cluster.kubectl("delete", "pods,networkpolicies", "--all");
 }
 

@@ -40,7 +40,7 @@ export function listShards(seed: number): Shard[] {
     // Consecutive seeds run all of its faults.
     robustness: Object.fromEntries(numbers(SEEDS_PER_TABLE).map((n) => [n, [`--seed=${seed + n - 1}`]])),
     "hostile-tenant": byStage("requests", ...OBJECT_SHARDS),
-    "real-cluster": { ...byNetwork("ptp", "bridge", "bulrush"), ...byStage("without-manager") },
+    "real-cluster": { ...byNetwork("ptp", "bridge", "bulrush"), ...byStage("without-manager", "rollback") },
     "no-harm": byNetwork("ptp", "bridge", "flannel-like", "bulrush"),
     adopt: byNetwork("bridge", "bulrush"),
     conformance: byNetwork("bridge", "bulrush"),

@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { waitFor } from "@bulrush/testkit";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { REGISTRY } from "../../harness/real-cluster/images.ts";
+import { expectGate } from "../../harness/real-cluster/gate.ts";
 import { waitForRollout } from "../../harness/real-cluster/install.ts";
-import { pod } from "../../harness/real-cluster/workloads.ts";
+import { isolate, pod } from "../../harness/real-cluster/workloads.ts";
 import { holdConnection, ISOLATE_WEB } from "./fixture.ts";
 import { outputOfFailure, type Reader } from "./reader.ts";
 
@@ -101,11 +102,14 @@ export async function monitor(reader: Reader): Promise<void> {
 export async function podNetworking(reader: Reader): Promise<void> {
   assert.match(await reader.followGuide("enable-gate"), /STATUS: deployed/);
   await waitForRollout(reader.cluster);
+  await reader.cluster.apply(isolate("gated"));
+  await expectGate(reader.cluster, true);
   await reader.cluster.apply(pod("gated", "node-1"));
   await reader.cluster.wait("condition=Ready", "pod/gated");
   // The agent polls for the gate's use.
   const check = async (): Promise<void> => assert.match(await reader.followGuide("check-gate"), /used by the runtime/);
   await waitFor("the agent to report the gate's use", check, CLUSTER_WAIT);
+  await reader.cluster.kubectl("delete", "networkpolicy/gated");
 }
 
 export async function scaleTypha(reader: Reader): Promise<void> {

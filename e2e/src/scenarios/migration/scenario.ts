@@ -2,6 +2,7 @@
  * Follows the migration guide beside real Calico, with dual-stack VXLAN and without BIRD. A node moves to Bulrush and
  * back from iptables-nft and from nftables. On iptables-legacy, preflight must fail until its remedy has been run.
  * During every change, no allowed connection loses a SYN, nothing denied arrives, and a new pod starts.
+ * A node that was handed back to Calico reboots and runs pods.
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -10,6 +11,7 @@ import { execa } from "execa";
 import { progress } from "../../harness/real-cluster/cache.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
+import { expectPodsAfterReboot, hasGate } from "../../harness/real-cluster/gate.ts";
 import { followGuide } from "../../harness/real-cluster/guide.ts";
 import { skipWithoutRoot } from "../../harness/real-cluster/install.ts";
 import { assertOutcomes, enterPod, expectTraffic, listPaths, probePaths } from "../../harness/real-cluster/traffic.ts";
@@ -120,6 +122,7 @@ async function migrateAndRollBack(cluster: Cluster, counts: Counts, dataplane: F
     await expectNewPod(cluster, NODE);
   });
   await enforce(cluster, "deny");
+  assert(!(await hasGate(cluster.node(NODE))), "The node has a CNI gate, which Calico would never open");
   await enforce(cluster, "allow");
   await underTraffic(cluster, counts, async () => {
     await followGuide(cluster, "roll-back-node", { node: NODE });
@@ -175,6 +178,7 @@ export const migration: Scenario = {
       await setHostFirewall(cluster, "DROP");
       await migrateAndRollBack(cluster, counts, "iptables-nft");
       await setHostFirewall(cluster, "ACCEPT");
+      await expectPodsAfterReboot(cluster, cluster.node(NODE));
       if (quick) return { ...counts };
 
       progress("Removed the host firewall");

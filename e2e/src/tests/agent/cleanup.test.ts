@@ -248,6 +248,7 @@ labTests(import.meta.filename, () => {
     felix.close();
     await waitFor("the agent's rules", () => nodeState().includes("endpoint-status/"), agent.whileRunning);
 
+    await waitFor("the CNI gate", () => nodeState().includes("gate.conflist"), agent.whileRunning);
     const handOver = start(["hand-over"], env);
     await logs(handOver, "Waiting for bulrush-agent to stop");
     await agent.stop();
@@ -256,6 +257,7 @@ labTests(import.meta.filename, () => {
     await Promise.all([logs(handOver, "Waiting for Felix to be ready"), once(felix, "request")]);
     assert.deepEqual(await serverReachesClient(false), [false, false]);
     assert.doesNotMatch(shell("nft list tables"), /ip6? calico$/m);
+    assert.doesNotMatch(nodeState(), /gate\.conflist/);
 
     status = 200;
     assert.equal(await handOver.exited, 0);

@@ -55,7 +55,10 @@ const RKE2 = node({ kubeletVersion: "v1.34.3+rke2r1" });
 /** Returns the agent's DaemonSet with these host directories. It has `binDir` only with the CNI gate. */
 function agentWith(confDir: string, binDir?: string): KubeObject {
   const paths = Object.entries({ "cni-conf": confDir, ...(binDir && { "cni-bin": binDir }) });
-  return daemonSet("bulrush-agent", {}, { volumes: paths.map(([name, path]) => ({ name, hostPath: { path } })) });
+  // Like the chart, this mounts /opt for a directory below it.
+  const volumes = paths.map(([name, path]) => ({ name, hostPath: { path: path.replace(/^\/opt\/.*/, "/opt") } }));
+  const env = binDir === undefined ? [] : variables({ FELIX_CNIBINDIR: `/host${binDir}` });
+  return daemonSet("bulrush-agent", { env }, { volumes });
 }
 
 describe("bulrushctl preflight on Kubernetes", { skip: skipWithoutKube() }, () => {

@@ -109,7 +109,12 @@ export function checkDistribution(
 ): readonly PreflightFinding[] {
   const agent = containers.find(({ container }) => container.name === "bulrush-agent");
   const volumes = agent?.daemonSet.spec?.template.spec?.volumes ?? [];
-  const pathOf = (volume: string): string | undefined => volumes.find(({ name }) => name === volume)?.hostPath?.path;
+  const binDir = agent?.container.env?.find(({ name }) => name === "FELIX_CNIBINDIR")?.value?.replace(/^\/host/, "");
+  const pathOf = (volume: string): string | undefined => {
+    const path = volumes.find(({ name }) => name === volume)?.hostPath?.path;
+    // The chart mounts /opt instead of a plugin directory below it, which a node may be unable to create.
+    return path === "/opt" ? binDir : path;
+  };
   const findings = recognize(nodes).flatMap(({ distribution, first }) => {
     const { name } = distribution;
     const directories = distribution.directories?.(first) ?? STANDARD;

@@ -114,6 +114,8 @@ kernelTests(import.meta.filename, () => {
     assert.match((await run("cni", env)).text, /^pass the detail$/m);
     cni.ready = false;
     assert.match((await run("cni", env)).text, /^fail the detail$/m);
+    Object.assign(cni, { ready: true, detail: "Gate is inactive: a reason" });
+    assert.match((await run("cni", env)).text, /^warn Gate is inactive: a reason$/m);
   });
 
   test("preflight --host fails if the agent cannot learn the addresses of domain names", async (t) => {

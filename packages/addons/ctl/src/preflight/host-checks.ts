@@ -143,11 +143,9 @@ async function checkGate(settings: FelixConfig): Promise<readonly PreflightFindi
     );
     const cni = components.find(({ name }) => name === "CNI");
     if (cni === undefined) throw new Error("the agent does not manage the CNI gate");
-    return [
-      cni.ready === true
-        ? pass(cni.detail)
-        : fail(cni.detail, `See ${docsLink("how-to/troubleshooting.md#cni-problems")}`),
-    ];
+    const remedy = `See ${docsLink("how-to/troubleshooting.md#cni-problems")}`;
+    if (cni.ready !== true) return [fail(cni.detail, remedy)];
+    return [cni.detail.startsWith("Gate is inactive") ? warn(cni.detail, remedy) : pass(cni.detail)];
   } catch (error) {
     return notChecked(messageOf(error), "Run the command in the pod of a running agent to check the CNI gate");
   }
