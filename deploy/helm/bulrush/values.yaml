@@ -167,8 +167,8 @@ manager:
   replicas: 1
   # Where SQLite keeps the flow record. See docs/how-to/storage.md.
   storage:
-    # volume, or ephemeral for a record that is lost with the pod. At the first install, auto selects volume if the
-    # cluster has a default StorageClass. An upgrade keeps that choice.
+    # volume; node for a directory of the manager's node; or ephemeral for a record that is lost with the pod. auto
+    # selects volume if the cluster has a default StorageClass, and otherwise node. An upgrade keeps that choice.
     type: auto
     # Empty uses the default StorageClass.
     className: ""

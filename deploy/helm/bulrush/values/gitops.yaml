@@ -1,5 +1,5 @@
 # Argo CD and Flux. See docs/how-to/gitops.md.
 manager:
-  # Argo CD cannot see whether the cluster has a default StorageClass. If it has none, set className or "type: ephemeral".
+  # Argo CD cannot see whether the cluster has a default StorageClass. If it has none, set className or "type: node".
   storage:
     type: volume

@@ -14,7 +14,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, test } from "node:test";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import { NOT_ASSESSED } from "@bulrush/dataplane";
-import type { Update } from "@bulrush/model";
+import { formatKey } from "@bulrush/model";
 import { HealthAggregator, silentLogger } from "@bulrush/runtime";
 import { ManualClock, tempDirectory, waitFor } from "@bulrush/testkit";
 import { nodeReport } from "../report/typha-reports.ts";
@@ -89,7 +89,9 @@ describe("CNI files", { timeout: 120_000 }, () => {
   /** Sends Typha's scope, and waits as the agent does before it acknowledges that update. */
   async function announce(hasPolicy: boolean): Promise<void> {
     const value = hasPolicy ? { namespaces: [] } : { namespaces: [], clusterHasNoPolicy: true };
-    controller?.onUpdates([{ key: { type: "Scope" }, value } as Update]);
+    controller?.onUpdates([
+      { key: { type: "Scope" }, path: formatKey({ type: "Scope" }), value, revision: "", type: "updated" },
+    ]);
     let isDone = false;
     void Promise.resolve(controller?.pendingWork()).then(() => (isDone = true));
     await waitFor(() => isDone, { onRetry: () => clock.advance(100), intervalMs: 5 });
