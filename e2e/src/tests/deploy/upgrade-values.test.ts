@@ -28,7 +28,7 @@ describe("an upgrade from 0.3.0", { skip: skipWithoutKube() }, () => {
 
   async function helm(...args: string[]): Promise<string> {
     const env = { KUBECONFIG: kube.kubeconfig, KUBECACHEDIR: kube.directory };
-    return (await execa(await helmBinary(), ["--namespace=kube-system", "--no-hooks", ...args], { env })).stdout;
+    return (await execa(await helmBinary(), [...args, "--namespace=kube-system", "--no-hooks"], { env })).stdout;
   }
 
   async function upgrade(...args: string[]) {
