@@ -181,7 +181,7 @@ test("a write needs permission for the policy's old and new tier", () => checkCa
 test("an agent writes only the addresses of its own Node, pods and IPAM records", () =>
   checkCases(AGENT_CASES, attempt));
 
-test("an agent removes only the startup taint, and only from its own Node", () =>
+test("an agent removes only the startup taint, and only from its own Node, and Typha only the one that it added", () =>
   checkCases(STARTUP_TAINT_CASES, attempt));
 
 test("the agent's roles allow no other writes than those that the policies confine", () => {
@@ -195,7 +195,7 @@ test("the agent's roles allow no other writes than those that the policies confi
     .filter(({ verbs }) => verbs.some((verb) => !["get", "list", "watch"].includes(verb)))
     .flatMap(({ resources }) => resources);
   assert.ok(writes.includes("pods/status"));
-  const confined = ["pods/status", "nodes/status", "ipamblocks", "ipamhandles", "blockaffinities"];
+  const confined = ["pods/status", "nodes", "nodes/status", "ipamblocks", "ipamhandles", "blockaffinities"];
   assert.deepEqual(new Set(writes).difference(new Set(confined)), new Set());
 });
 

@@ -1,5 +1,6 @@
 /** The step in which a node joins a cluster that already enforces a policy. */
 import assert from "node:assert/strict";
+import { STARTUP_TAINT } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
 import { CONTROL_PLANE } from "./addresses.ts";
 import { progress } from "./cache.ts";
@@ -31,8 +32,8 @@ const HOLD_AGENT = [
 ];
 
 /**
- * Adds a node beside another CNI plugin. A pod whose egress a policy denies starts there before the agent, and opens a
- * connection. The agent must end it.
+ * Adds a node beside another CNI plugin. A pod that tolerates the startup taint, and whose egress a policy denies, starts
+ * there before the agent, and opens a connection. The agent must end it.
  */
 export async function joinUnderDenyPolicy(cluster: Cluster, network: Network): Promise<void> {
   progress("Adding a node whose agent starts late");
@@ -42,7 +43,8 @@ export async function joinUnderDenyPolicy(cluster: Cluster, network: Network): P
   const node = cluster.nodes.at(-1) ?? assert.fail("The cluster has no node");
   const [server] = CONTROL_PLANE;
   const script = `while sleep 0.2; do echo open; done | nc ${server} ${PORT}; echo ended; sleep 1d`;
-  await cluster.apply(pod("early", node.name, { command: ["sh", "-c", script] }));
+  const early = pod("early", node.name, { command: ["sh", "-c", script] }) as { spec: object };
+  await cluster.apply({ ...early, spec: { ...early.spec, tolerations: [{ key: STARTUP_TAINT, operator: "Exists" }] } });
   const waitForLine = (line: string): Promise<unknown> =>
     waitFor(
       `the connection to be ${line}`,

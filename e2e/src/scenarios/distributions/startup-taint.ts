@@ -92,21 +92,16 @@ export async function installOnTaintedNode(cluster: Cluster, node: ClusterNode):
   await waitFor("the scheduler to hold the pod back", () => expectHeldBack(cluster, "client-2"), CLUSTER_WAIT);
 
   await node.sandbox.shell(BLOCK_TYPHA);
-  await Promise.all([
-    followGuide(cluster, "install", { flags: "--set startupTaint.enabled=true" }),
-    releaseAgent(cluster, node, "client-2"),
-  ]);
+  await Promise.all([followGuide(cluster, "install"), releaseAgent(cluster, node, "client-2")]);
   assert.equal(await outcomeOf(cluster, "client-2"), "denied port closed, allowed port open");
   await cluster.kubectl("delete", "pod/client-2", "networkpolicies.networking.k8s.io/client");
 
   progress("Tainting a node that enforces policy");
-  await followGuide(cluster, "enable-startup-taint");
   await followGuide(cluster, "add-startup-taint", { node: node.name });
   await waitFor("the agent to remove the taint again", async () => !(await isTainted(cluster)), CLUSTER_WAIT);
 
   progress("Tainting a node whose agent may not remove the taint");
-  // Of two values for one key, Helm takes the last.
-  await followGuide(cluster, "enable-startup-taint", { flags: "--set startupTaint.enabled=false" });
+  await followGuide(cluster, "disable-startup-taint");
   await followGuide(cluster, "add-startup-taint", { node: node.name });
   const expectReason = async (): Promise<void> =>
     assert.match(await followGuide(cluster, "explain-startup-taint"), /StartupTaintKept: .* not configured to remove/);
@@ -114,5 +109,7 @@ export async function installOnTaintedNode(cluster: Cluster, node: ClusterNode):
   await followGuide(cluster, "verify");
   await followGuide(cluster, "uninstall");
   await expectNoLeftovers(cluster, node);
-  assert.ok(await isTainted(cluster));
+  assert.ok(await isTainted(cluster), "The uninstall removed a taint that the operator set");
+  await followGuide(cluster, "remove-startup-taint", { node: node.name });
+  assert.ok(!(await isTainted(cluster)));
 }

@@ -110,6 +110,8 @@ async function writeWithoutTypha(cluster: Cluster): Promise<void> {
   await kubectl(cluster, "apply -f -", isolate("cache"));
   await kubectl(cluster, `delete ${GLOBAL_POLICY}/web`);
   assert.match((await kubectl(cluster, "apply --validate=false -f -", MISSPELLED, 1)).stderr, /spec\.selecter/);
+  const unvalidated = await kubectl(cluster, "apply -f -", BAD_SELECTOR, 1);
+  assert.match(unvalidated.stderr, /failed calling webhook "require-validation\.bulrush\.io"/);
   // Only the webhook can refuse this policy. Its selector is limited to a namespace without pods.
   await kubectl(cluster, "apply -f -", calico("NetworkPolicy", "db", { selector: "app = 'db'", ...ALLOW_DB }));
   await scale("1");

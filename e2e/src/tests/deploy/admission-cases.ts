@@ -274,7 +274,25 @@ const tainted = (name: string, taints: object[] = [DEDICATED, STARTUP, NEAR_MISS
 });
 const UNTAINT = { spec: { taints: [DEDICATED, NEAR_MISS] } };
 
+const ADDED = { ...STARTUP, value: "added-by-typha" };
+const KARPENTER = { ...ADDED, key: "readiness.k8s.io/bulrush" };
+const TYPHA_ON_NODES: User = {
+  username: "system:serviceaccount:any:bulrush-typha",
+  grants: [{ group: "", resource: "nodes" }],
+};
+const ONLY_ADDED = /only by removing the startup taint that Typha added/;
+
 export const STARTUP_TAINT_CASES: readonly Case[] = [
+  [AGENT, patch(tainted("n1", [DEDICATED, KARPENTER, NEAR_MISS]), UNTAINT)],
+  [TYPHA_ON_NODES, patch(tainted("n1", [DEDICATED, ADDED, KARPENTER, NEAR_MISS]), UNTAINT)],
+  [TYPHA_ON_NODES, patch(tainted("n1"), UNTAINT), ONLY_ADDED],
+  [TYPHA_ON_NODES, patch(tainted("n1", [{ ...ADDED, key: NEAR_MISS.key }]), { spec: { taints: null } }), ONLY_ADDED],
+  [TYPHA_ON_NODES, patch(node("n1"), { spec: { taints: [ADDED] } }), ONLY_ADDED],
+  ...[
+    { spec: { taints: null } },
+    { spec: { ...UNTAINT.spec, unschedulable: true } },
+    { ...UNTAINT, metadata: { labels: { a: "c" } } },
+  ].map((change): Case => [TYPHA_ON_NODES, patch(tainted("n1", [DEDICATED, ADDED, NEAR_MISS]), change), ONLY_ADDED]),
   [AGENT, patch(tainted("n1"), UNTAINT)],
   [AGENT, patch(tainted("n1", [STARTUP, { ...STARTUP, value: "a", effect: "NoExecute" }]), { spec: { taints: null } })],
   [AGENT, patch(tainted("n10"), UNTAINT), /token is bound to/],

@@ -4,7 +4,7 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { systemClock } from "@bulrush/base";
-import { probeWebhook, runCli } from "@bulrush/ctl/testing";
+import { checkWebhook, probeWebhook, runCli } from "@bulrush/ctl/testing";
 import { openTransport } from "@bulrush/kube";
 import { isObject, KINDS } from "@bulrush/model";
 import { freePorts, IS_LONG, waitFor } from "@bulrush/testkit";
@@ -21,7 +21,7 @@ import { TyphaProcess } from "../../harness/typha-process.ts";
 import { prepareWebhook, type Webhook } from "../../harness/webhook.ts";
 import { assertUsableWebhook, webhookOf } from "./certificates.ts";
 import { runHook } from "./run-hook.ts";
-import { CHART, dataOf, DEPLOY, find, MIGRATION, parseObjects, render } from "./chart.ts";
+import { CHART, dataOf, DEPLOY, find, MIGRATION, parseObjects, podsOf, render } from "./chart.ts";
 
 const REGISTRATION = "ValidatingWebhookConfiguration";
 const DENIED = /admission webhook "validate.bulrush.io" denied the request/;
@@ -295,31 +295,46 @@ describe("validating webhook", { skip: skipWithoutKube() }, () => {
     };
     const probe = (): Promise<readonly string[]> => probeWebhook({ namespace: "kube-system", transport }, { out }, 0);
 
-    await waitFor(async () => assert.match((await probe()).join(), /admitted an invalid policy/));
+    const asAdmin = await openTransport({ kubeconfig: [kube.kubeconfig] }, systemClock());
+    const spec = podsOf(await render([`--set=webhook.port=${port}`])).get("calico-typha") ?? assert.fail();
+    const typhaPod = { spec, status: { phase: "Running", conditions: [{ type: "Ready", status: "True" }] } };
+    const check = async (user = asAdmin): Promise<string> =>
+      JSON.stringify(await checkWebhook({ namespace: "kube-system", transport: user }, [typhaPod]));
+
+    await waitFor(async () =>
+      assert.match((await probe()).join(), /admitted an invalid policy.*webhook.enabled=false/),
+    );
+    assert.match(await check(), new RegExp(`WebhookUnreachable.*TCP port ${port} .*webhook.failClosed=false`));
+    assert.equal(await check(transport), "[]", "a user who may not create policies");
     for (const [name, data] of Object.entries(files)) writeFileSync(join(webhook.directory, name), atob(data));
     await waitFor(async () => assert.deepEqual(await probe(), []));
+    assert.equal(await check(), "[]");
     transport.close();
+    asAdmin.close();
   });
 
-  test("Typha refuses while the manager is down, and writes succeed while both are", async () => {
+  test("Typha refuses while the manager is down, and namespaced writes succeed while both are", async () => {
     await manager.stop();
     await assert.rejects(apply(globalPolicy(`selector: "app = 'db'"`)), DENIED);
     await typha.stop();
-    await apply(globalPolicy(`selector: "app = 'db'"`));
+    await apply(
+      `{apiVersion: crd.projectcalico.org/v1, kind: NetworkPolicy, metadata: {name: typo}, spec: {selector: "app = 'db'"}}`,
+    );
+    await assert.rejects(apply(globalPolicy(`selector: "app = 'db'"`)), /failed calling webhook "require-validation/);
   });
 
-  test("the hardened profile refuses a cluster-scoped policy while Typha is down, but not its deletion", async () => {
+  test("a cluster-scoped policy is refused while Typha is down, but not its deletion", async () => {
     const kubectl = (...args: string[]): Promise<string> => run(kubectlBinary, args);
     const deadline = (time: string): string => `bulrush.io/confirm-by=2100-01-01T${time}Z`;
-    await apply(globalPolicy("order: 1", "finalizers: [example.com/a]"));
+    await kube.admin.delete(webhook.registration);
+    await waitFor(() => apply(globalPolicy("order: 1", "finalizers: [example.com/a]")));
     await kubectl("annotate", "gnp/g", deadline("00:00:00"));
-    const values = [`--values=${join(CHART, "values/hardened.yaml")}`, `--set=webhook.port=${port},crds.install=false`];
+    const values = [`--set=webhook.port=${port},crds.install=false`];
     const objects = await render(values);
     const runJob = async (name: string): Promise<void> => {
       const { code, output } = await runHook(kube, objects, name);
       assert.equal(code, 0, output);
     };
-    await kube.admin.delete(webhook.registration);
     await kube.admin.create(find(objects, REGISTRATION, "bulrush"));
     await runJob("bulrush-register");
 

@@ -124,6 +124,37 @@ test("refuses a previous spec that is not the version being replaced, also on an
   }
 });
 
+test("refuses a write that a pending deadline would undo, and admits every other", () => {
+  const [old, tried, other] = [{ selector: "has(a)" }, { selector: "has(b)" }, { selector: "has(c)" }];
+  const previous = JSON.stringify({ ...old, metadata: { "labels/tried": null } });
+  const deadline = { "bulrush.io/confirm-by": "2030-01-01T00:05:00Z" };
+  const edit = { labels: { tried: "1" }, annotations: { ...deadline, "bulrush.io/previous-spec": previous } };
+  const creation = { annotations: deadline };
+  const later = { annotations: { ...edit.annotations, "bulrush.io/confirm-by": "2030-01-01T00:06:00Z" } };
+  const terminating = { ...edit, deletionTimestamp: "2030-01-01T00:00:00Z" };
+  for (const [name, before, spec, after, isRefused] of [
+    ["another spec", edit, other, edit, true],
+    ["another spec of a new policy", creation, other, creation, true],
+    ["a label that the deadline restores", edit, tried, { ...edit, labels: { tried: "2" } }, true],
+    ["another label", edit, tried, { ...edit, labels: { tried: "1", team: "a" } }, false],
+    ["a finalizer", edit, tried, { ...edit, finalizers: ["a/b"] }, false],
+    ["the previous spec", edit, old, edit, false],
+    ["another spec without the deadline", edit, other, {}, false],
+    ["another spec with a deadline of its own", edit, other, later, false],
+    ["another spec during deletion", terminating, other, terminating, false],
+  ] as const) {
+    const { status } = admit(
+      object("GlobalNetworkPolicy", "g", spec, after),
+      object("GlobalNetworkPolicy", "g", tried, before),
+    );
+    assert.match(
+      status?.message ?? "admitted",
+      isRefused ? /00:05:00Z, which would undo this write/ : /^admitted$/,
+      name,
+    );
+  }
+});
+
 test("warns from 80% of a namespace's budget, refuses a write beyond it, and lets a namespace shrink", () => {
   const policy = (id: string, rules: number): Resource =>
     object("NetworkPolicy", id, {
