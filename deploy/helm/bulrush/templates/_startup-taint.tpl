@@ -46,7 +46,7 @@ taint.key in {{ include "bulrush.startupTaint.keys" . | fromYamlArray | toJson }
 {{- if has $operator (list "NotIn" "DoesNotExist") }}!{{ end -}}
 ({{ $value }}.hasValue()
 {{- if has $operator (list "In" "NotIn") }} && {{ $value }}.value() in {{ toJson $values }}
-{{- else if has $operator (list "Gt" "Lt") }} && {{ $value }}.value().matches('^[0-9]{1,18}$') && int({{ $value }}.value()) {{ eq $operator "Gt" | ternary ">" "<" }} int({{ first $values | toJson }})
+{{- else if has $operator (list "Gt" "Lt") }} && {{ $value }}.value().matches('^[0-9]{1,18}$') && int(string({{ $value }}.value())) {{ eq $operator "Gt" | ternary ">" "<" }} {{ first $values | atoi }}
 {{- end }})
 {{- end }}
 
