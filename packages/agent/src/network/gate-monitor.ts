@@ -42,6 +42,8 @@ export class GateMonitor {
   #teardownAtMs: number | undefined;
   /** The IDs of sandboxes whose teardown may have begun, with the monotonic time by which it should have ended. */
   readonly #teardownDeadlines = new Map<string, number>();
+  /** The existing results that cannot be those of a later pod. Skipping them keeps an idle pass cheap on a full node. */
+  #knownResults = new Set<string>();
   /** Kept in memory, because the runtime removes a result together with its pod. */
   #lastPod: { readonly startedAtMs: number; readonly gated: boolean } | undefined;
 
@@ -123,12 +125,16 @@ export class GateMonitor {
 
   async #findLastPod(afterMs: number): Promise<void> {
     const { CNIResultDir } = this.#config;
-    for (const name of await this.#listResults()) {
-      // Skip the loopback interface and secondary networks.
-      if (!name.endsWith("-eth0")) continue;
+    // Skip the loopback interface and secondary networks.
+    const names = new Set((await this.#listResults()).filter((name) => name.endsWith("-eth0")));
+    this.#knownResults = this.#knownResults.intersection(names);
+    for (const name of names.difference(this.#knownResults)) {
       const path = join(CNIResultDir, name);
       const startedAtMs = (await modifiedAtMs(path).catch(() => 0)) ?? 0;
-      if (startedAtMs <= (this.#lastPod?.startedAtMs ?? afterMs)) continue;
+      if (startedAtMs <= (this.#lastPod?.startedAtMs ?? afterMs)) {
+        this.#knownResults.add(name);
+        continue;
+      }
       const config = await podConfigIn(path);
       if (config !== undefined) this.#lastPod = { startedAtMs, gated: leadsToGate(config) };
     }
