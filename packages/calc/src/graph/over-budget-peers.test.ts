@@ -51,3 +51,43 @@ void test("deny and pass rules deny every peer while they match an over-budget o
   assert.deepEqual(changedRules(SLICE), [["guest", "allow", "pass", "deny", "deny all"]]);
   assert.deepEqual(changedRules(), [["guest", "allow", "pass", "deny", "deny"]]);
 });
+
+void test("a global deny rule denies every peer only while it certainly selects an over-budget set", () => {
+  const rules: Rule[] = [
+    { action: "deny", src_selector: "has(blocked) && pcns.team == 'security'" },
+    { action: "deny", src_selector: "has(other)" },
+    { action: "deny", src_selector: "all()", "!src_selector": "has(blocked)" },
+    { action: "deny", protocol: "tcp", src_selector: "has(blocked)", src_ports: ["http"] },
+    { action: "next-tier", src_selector: "has(blocked)" },
+    { action: "allow", src_selector: "has(blocked)" },
+  ];
+  const namespace = (team: string): KV => ({
+    key: { type: "Resource", kind: "Profile", namespace: "", name: "kns.guest" },
+    value: {
+      apiVersion: "projectcalico.org/v3",
+      kind: "Profile",
+      metadata: { name: "kns.guest" },
+      spec: { labelsToApply: { "pcns.team": team } },
+    },
+  });
+  const global = policy("block", { selector: "all()", inbound_rules: rules }, "GlobalNetworkPolicy", "");
+  const harness = new GraphHarness(HOST);
+  harness.inSync();
+  const closedRules = (...objects: KV[]) => {
+    harness.setState([workload("pod", {}), ...objects]);
+    harness.flush();
+    const sent = harness.messages.findLast((message) => message.msg === "ActivePolicyUpdate")?.policy.inbound_rules;
+    return sent?.flatMap((rule, index) => (rule.src_ip_set_ids || rule.src_named_port_ip_set_ids ? [] : [index]));
+  };
+  const many = Array.from(
+    { length: 40 },
+    (_, i): KV => ({ ...set("labels"), key: { type: "NetworkSet", name: `guest/${i}` } }),
+  );
+  assert.deepEqual(closedRules(global, namespace("security")), []);
+  assert.deepEqual(closedRules(global, namespace("security"), set("contents")), [0]);
+  assert.deepEqual(closedRules(global, namespace("shop"), set("contents")), []);
+  assert.equal(closedRules(global, namespace("shop"), ...many), undefined, "a tenant's sets change nothing");
+  closedRules(namespace("security"), ...many);
+  assert.deepEqual(closedRules(namespace("security"), ...many, global), [0], "the policy arrives last");
+  assert.deepEqual(closedRules(namespace("security"), global), []);
+});

@@ -13,6 +13,7 @@ import {
 } from "@bulrush/model";
 import { tryParseSelectorCached } from "@bulrush/selector";
 import { mayDeny } from "../rules/compile-rules.ts";
+import { GlobalDenyRules, type SetLabels } from "./global-deny-rules.ts";
 
 /**
  * Maximum number of over-budget NetworkSets per namespace against which rule selectors are evaluated. If a namespace
@@ -25,8 +26,9 @@ type ByNamespace<T> = Map<string, Map<string, T>>;
 
 /**
  * Makes deny and pass rules fail closed when they match a NetworkSet or EndpointSlice that exceeds a budget or limit.
- * Such an object arrives without its addresses, so the rule is rewritten to deny every peer. Only policies in the
- * object's own namespace are changed, so that a tenant cannot cut off another namespace by exceeding a budget.
+ * Such an object arrives without its addresses, so the rule is rewritten to deny every peer. The policies of
+ * other namespaces are not changed, so that a tenant cannot cut them off by exceeding a budget. For global policies, see
+ * {@link GlobalDenyRules}.
  */
 export class OverBudgetPeers {
   readonly #next: (update: Update) => void;
@@ -36,6 +38,7 @@ export class OverBudgetPeers {
   readonly #serviceNames: ByNamespace<string> = new Map();
   readonly #namespaceLabels = new Map<string, StringMap>();
   readonly #dirty = new Set<string>();
+  readonly #globalRules = new GlobalDenyRules();
 
   constructor(next: (update: Update) => void) {
     this.#next = next;
@@ -46,7 +49,8 @@ export class OverBudgetPeers {
    */
   onUpdate(update: Update): void {
     const { key, path, value } = update;
-    if (key.type === "Policy" && key.namespace !== "") {
+    if (key.type === "Policy" && key.namespace === "") return this.#next(this.#globalRules.onPolicy(update));
+    if (key.type === "Policy") {
       const policy = value as Policy | undefined;
       const isTracked = policy?.inbound_rules?.some(mayDeny) || policy?.outbound_rules?.some(mayDeny);
       store(this.#policies, key.namespace, path, isTracked ? update : undefined);
@@ -57,6 +61,7 @@ export class OverBudgetPeers {
       const namespace = key.name.slice(0, key.name.indexOf("/"));
       if (store(this.#setLabels, namespace, path, labels?.has(OVER_BUDGET_LABEL) ? labels : undefined))
         this.#dirty.add(namespace);
+      this.#reportSet(namespace, path);
     } else if (key.type === "Resource" && key.kind === "KubernetesEndpointSlice") {
       const labels = (value as Resource | undefined)?.metadata?.labels;
       const service = labels?.[OVER_BUDGET_LABEL] && labels["kubernetes.io/service-name"];
@@ -66,18 +71,30 @@ export class OverBudgetPeers {
       const namespace = key.name.slice(NAMESPACE_PROFILE_PREFIX.length);
       setOrDelete(this.#namespaceLabels, namespace, labels ?? undefined);
       if (this.#setLabels.has(namespace)) this.#dirty.add(namespace);
+      for (const setPath of this.#setLabels.get(namespace)?.keys() ?? []) this.#reportSet(namespace, setPath);
     }
     this.#next(update);
   }
 
   /**
-   * Resends a namespace's policies to the calculation graph if its over-budget NetworkSets or EndpointSlices changed.
+   * Resends policies to the calculation graph if the over-budget NetworkSets or EndpointSlices that concern them changed.
    */
   flush(): void {
     for (const namespace of this.#dirty)
       for (const update of this.#policies.get(namespace)?.values() ?? [])
         this.#next(this.#close(namespace, { ...update, type: "updated" }));
     this.#dirty.clear();
+    for (const update of this.#globalRules.takeChanged()) this.#next(update);
+  }
+
+  #reportSet(namespace: string, path: string): void {
+    const labels = this.#setLabels.get(namespace)?.get(path);
+    this.#globalRules.onSet(path, labels && this.#withNamespaceLabels(namespace, labels));
+  }
+
+  #withNamespaceLabels(namespace: string, labels: LabelMap): SetLabels {
+    const inherited = this.#namespaceLabels.get(namespace) ?? {};
+    return { get: (name) => labels.get(name) ?? (Object.hasOwn(inherited, name) ? inherited[name] : undefined) };
   }
 
   #close(namespace: string, update: Update): Update {
@@ -110,14 +127,13 @@ export class OverBudgetPeers {
     if (!text || sets === undefined) return false;
     if (sets.size > MAX_EVALUATED_SETS) return true;
     const parsed = tryParseSelectorCached(text);
-    const inherited = new Map(Object.entries(this.#namespaceLabels.get(namespace) ?? {}));
     return sets
       .values()
       .some(
         (labels) =>
           !parsed.ok ||
           labels.get(OVER_BUDGET_LABEL) === "labels" ||
-          parsed.selector.evaluate({ get: (name) => labels.get(name) ?? inherited.get(name) }),
+          parsed.selector.evaluate(this.#withNamespaceLabels(namespace, labels)),
       );
   }
 }
