@@ -139,6 +139,7 @@ spec:
                                 - format: cidr
                                 - format: ipv4
                                 - format: ipv6
+                            nullable: true
                           notNets:
                             type: array
                             items:
@@ -150,10 +151,12 @@ spec:
                               pattern: ^([^/]*|.*/[0-9]*[1-9][0-9]*)$
                           selector:
                             type: string
+                            nullable: true
                           notSelector:
                             type: string
                           namespaceSelector:
                             type: string
+                            nullable: true
                           services:
                             type: object
                             properties:
@@ -162,6 +165,7 @@ spec:
                               namespace:
                                 type: string
                             x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
                           ports:
                             type: array
                             items:
@@ -169,6 +173,7 @@ spec:
                               minimum: 1
                               maximum: 65535
                               pattern: "^([1-9][0-9]{0,4}(:[0-9]{1,5})?|[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?)$"
+                            nullable: true
                           notPorts:
                             type: array
                             items:
@@ -183,9 +188,12 @@ spec:
                                 type: array
                                 items:
                                   type: string
+                                nullable: true
                               selector:
                                 type: string
+                                nullable: true
                             x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
                           domains:
                             type: array
                             items:
@@ -193,6 +201,7 @@ spec:
                               pattern: "^((\\*\\.)?[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?|([a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?\\.)+\\*)(\\.[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?)*\\.?$"
                             minItems: 1
                             description: Matches the addresses that the pod has resolved for these names. Only in the destination of an egress Allow rule.
+                            nullable: true
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
                           - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
@@ -210,6 +219,7 @@ spec:
                                 - format: cidr
                                 - format: ipv4
                                 - format: ipv6
+                            nullable: true
                           notNets:
                             type: array
                             items:
@@ -221,10 +231,12 @@ spec:
                               pattern: ^([^/]*|.*/[0-9]*[1-9][0-9]*)$
                           selector:
                             type: string
+                            nullable: true
                           notSelector:
                             type: string
                           namespaceSelector:
                             type: string
+                            nullable: true
                           services:
                             type: object
                             properties:
@@ -233,6 +245,7 @@ spec:
                               namespace:
                                 type: string
                             x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
                           ports:
                             type: array
                             items:
@@ -240,6 +253,7 @@ spec:
                               minimum: 1
                               maximum: 65535
                               pattern: "^([1-9][0-9]{0,4}(:[0-9]{1,5})?|[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?)$"
+                            nullable: true
                           notPorts:
                             type: array
                             items:
@@ -254,9 +268,12 @@ spec:
                                 type: array
                                 items:
                                   type: string
+                                nullable: true
                               selector:
                                 type: string
+                                nullable: true
                             x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
                           domains:
                             type: array
                             items:
@@ -264,6 +281,7 @@ spec:
                               pattern: "^((\\*\\.)?[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?|([a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?\\.)+\\*)(\\.[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?)*\\.?$"
                             minItems: 1
                             description: Matches the addresses that the pod has resolved for these names. Only in the destination of an egress Allow rule.
+                            nullable: true
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
                           - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
@@ -416,6 +434,7 @@ spec:
                                 - format: cidr
                                 - format: ipv4
                                 - format: ipv6
+                            nullable: true
                           notNets:
                             type: array
                             items:
@@ -427,10 +446,12 @@ spec:
                               pattern: ^([^/]*|.*/[0-9]*[1-9][0-9]*)$
                           selector:
                             type: string
+                            nullable: true
                           notSelector:
                             type: string
                           namespaceSelector:
                             type: string
+                            nullable: true
                           services:
                             type: object
                             properties:
@@ -439,6 +460,7 @@ spec:
                               namespace:
                                 type: string
                             x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
                           ports:
                             type: array
                             items:
@@ -446,6 +468,7 @@ spec:
                               minimum: 1
                               maximum: 65535
                               pattern: "^([1-9][0-9]{0,4}(:[0-9]{1,5})?|[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?)$"
+                            nullable: true
                           notPorts:
                             type: array
                             items:
@@ -460,9 +483,12 @@ spec:
                                 type: array
                                 items:
                                   type: string
+                                nullable: true
                               selector:
                                 type: string
+                                nullable: true
                             x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
                           domains:
                             type: array
                             items:
@@ -470,6 +496,7 @@ spec:
                               pattern: "^((\\*\\.)?[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?|([a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?\\.)+\\*)(\\.[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?)*\\.?$"
                             minItems: 1
                             description: Matches the addresses that the pod has resolved for these names. Only in the destination of an egress Allow rule.
+                            nullable: true
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
                           - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
@@ -487,6 +514,7 @@ spec:
                                 - format: cidr
                                 - format: ipv4
                                 - format: ipv6
+                            nullable: true
                           notNets:
                             type: array
                             items:
@@ -498,10 +526,12 @@ spec:
                               pattern: ^([^/]*|.*/[0-9]*[1-9][0-9]*)$
                           selector:
                             type: string
+                            nullable: true
                           notSelector:
                             type: string
                           namespaceSelector:
                             type: string
+                            nullable: true
                           services:
                             type: object
                             properties:
@@ -510,6 +540,7 @@ spec:
                               namespace:
                                 type: string
                             x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
                           ports:
                             type: array
                             items:
@@ -517,6 +548,7 @@ spec:
                               minimum: 1
                               maximum: 65535
                               pattern: "^([1-9][0-9]{0,4}(:[0-9]{1,5})?|[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?)$"
+                            nullable: true
                           notPorts:
                             type: array
                             items:
@@ -531,9 +563,12 @@ spec:
                                 type: array
                                 items:
                                   type: string
+                                nullable: true
                               selector:
                                 type: string
+                                nullable: true
                             x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
                           domains:
                             type: array
                             items:
@@ -541,6 +576,7 @@ spec:
                               pattern: "^((\\*\\.)?[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?|([a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?\\.)+\\*)(\\.[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?)*\\.?$"
                             minItems: 1
                             description: Matches the addresses that the pod has resolved for these names. Only in the destination of an egress Allow rule.
+                            nullable: true
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
                           - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"

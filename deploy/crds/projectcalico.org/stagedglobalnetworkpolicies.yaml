@@ -138,6 +138,7 @@ spec:
                                 - format: cidr
                                 - format: ipv4
                                 - format: ipv6
+                            nullable: true
                           notNets:
                             type: array
                             items:
@@ -149,10 +150,12 @@ spec:
                               pattern: ^([^/]*|.*/[0-9]*[1-9][0-9]*)$
                           selector:
                             type: string
+                            nullable: true
                           notSelector:
                             type: string
                           namespaceSelector:
                             type: string
+                            nullable: true
                           services:
                             type: object
                             properties:
@@ -161,6 +164,7 @@ spec:
                               namespace:
                                 type: string
                             x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
                           ports:
                             type: array
                             items:
@@ -168,6 +172,7 @@ spec:
                               minimum: 1
                               maximum: 65535
                               pattern: "^([1-9][0-9]{0,4}(:[0-9]{1,5})?|[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?)$"
+                            nullable: true
                           notPorts:
                             type: array
                             items:
@@ -182,9 +187,12 @@ spec:
                                 type: array
                                 items:
                                   type: string
+                                nullable: true
                               selector:
                                 type: string
+                                nullable: true
                             x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
                           domains:
                             type: array
                             items:
@@ -192,6 +200,7 @@ spec:
                               pattern: "^((\\*\\.)?[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?|([a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?\\.)+\\*)(\\.[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?)*\\.?$"
                             minItems: 1
                             description: Matches the addresses that the pod has resolved for these names. Only in the destination of an egress Allow rule.
+                            nullable: true
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
                           - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
@@ -209,6 +218,7 @@ spec:
                                 - format: cidr
                                 - format: ipv4
                                 - format: ipv6
+                            nullable: true
                           notNets:
                             type: array
                             items:
@@ -220,10 +230,12 @@ spec:
                               pattern: ^([^/]*|.*/[0-9]*[1-9][0-9]*)$
                           selector:
                             type: string
+                            nullable: true
                           notSelector:
                             type: string
                           namespaceSelector:
                             type: string
+                            nullable: true
                           services:
                             type: object
                             properties:
@@ -232,6 +244,7 @@ spec:
                               namespace:
                                 type: string
                             x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
                           ports:
                             type: array
                             items:
@@ -239,6 +252,7 @@ spec:
                               minimum: 1
                               maximum: 65535
                               pattern: "^([1-9][0-9]{0,4}(:[0-9]{1,5})?|[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?)$"
+                            nullable: true
                           notPorts:
                             type: array
                             items:
@@ -253,9 +267,12 @@ spec:
                                 type: array
                                 items:
                                   type: string
+                                nullable: true
                               selector:
                                 type: string
+                                nullable: true
                             x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
                           domains:
                             type: array
                             items:
@@ -263,6 +280,7 @@ spec:
                               pattern: "^((\\*\\.)?[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?|([a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?\\.)+\\*)(\\.[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?)*\\.?$"
                             minItems: 1
                             description: Matches the addresses that the pod has resolved for these names. Only in the destination of an egress Allow rule.
+                            nullable: true
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
                           - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
@@ -415,6 +433,7 @@ spec:
                                 - format: cidr
                                 - format: ipv4
                                 - format: ipv6
+                            nullable: true
                           notNets:
                             type: array
                             items:
@@ -426,10 +445,12 @@ spec:
                               pattern: ^([^/]*|.*/[0-9]*[1-9][0-9]*)$
                           selector:
                             type: string
+                            nullable: true
                           notSelector:
                             type: string
                           namespaceSelector:
                             type: string
+                            nullable: true
                           services:
                             type: object
                             properties:
@@ -438,6 +459,7 @@ spec:
                               namespace:
                                 type: string
                             x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
                           ports:
                             type: array
                             items:
@@ -445,6 +467,7 @@ spec:
                               minimum: 1
                               maximum: 65535
                               pattern: "^([1-9][0-9]{0,4}(:[0-9]{1,5})?|[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?)$"
+                            nullable: true
                           notPorts:
                             type: array
                             items:
@@ -459,9 +482,12 @@ spec:
                                 type: array
                                 items:
                                   type: string
+                                nullable: true
                               selector:
                                 type: string
+                                nullable: true
                             x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
                           domains:
                             type: array
                             items:
@@ -469,6 +495,7 @@ spec:
                               pattern: "^((\\*\\.)?[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?|([a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?\\.)+\\*)(\\.[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?)*\\.?$"
                             minItems: 1
                             description: Matches the addresses that the pod has resolved for these names. Only in the destination of an egress Allow rule.
+                            nullable: true
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
                           - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
@@ -486,6 +513,7 @@ spec:
                                 - format: cidr
                                 - format: ipv4
                                 - format: ipv6
+                            nullable: true
                           notNets:
                             type: array
                             items:
@@ -497,10 +525,12 @@ spec:
                               pattern: ^([^/]*|.*/[0-9]*[1-9][0-9]*)$
                           selector:
                             type: string
+                            nullable: true
                           notSelector:
                             type: string
                           namespaceSelector:
                             type: string
+                            nullable: true
                           services:
                             type: object
                             properties:
@@ -509,6 +539,7 @@ spec:
                               namespace:
                                 type: string
                             x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
                           ports:
                             type: array
                             items:
@@ -516,6 +547,7 @@ spec:
                               minimum: 1
                               maximum: 65535
                               pattern: "^([1-9][0-9]{0,4}(:[0-9]{1,5})?|[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?)$"
+                            nullable: true
                           notPorts:
                             type: array
                             items:
@@ -530,9 +562,12 @@ spec:
                                 type: array
                                 items:
                                   type: string
+                                nullable: true
                               selector:
                                 type: string
+                                nullable: true
                             x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
                           domains:
                             type: array
                             items:
@@ -540,6 +575,7 @@ spec:
                               pattern: "^((\\*\\.)?[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?|([a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?\\.)+\\*)(\\.[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?)*\\.?$"
                             minItems: 1
                             description: Matches the addresses that the pod has resolved for these names. Only in the destination of an egress Allow rule.
+                            nullable: true
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
                           - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"

@@ -155,6 +155,13 @@ describe("unknown fields", { skip: skipWithoutKube() }, () => {
     assert.equal(await submit(calico("StagedKubernetesNetworkPolicy", { podSelector })), ACCEPTED);
   });
 
+  test("keeps a rule's field without a value, so that Typha can refuse it", async () => {
+    const limited = { nets: ["192.0.2.0/24"], selector: null, services: null, serviceAccounts: null, domains: null };
+    const egress = [{ domains: null }, limited].map((destination) => ({ action: "Allow", destination }));
+    const stored = await kube.admin.create(calico("GlobalNetworkPolicy", { egress }, "no-value"));
+    assert.partialDeepStrictEqual(stored["spec"], { egress });
+  });
+
   test("lets a stored object with an unknown field be labeled, given a status, corrected and deleted", async () => {
     const { admin } = kube;
     await admin.patch(oldTier, { metadata: { labels: { a: "b" }, annotations: { a: "b" } } });

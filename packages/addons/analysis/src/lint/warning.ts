@@ -17,7 +17,7 @@ export const WARNING_CODES = [
   "zero-address-network",
   /** A `notNets` entry does not overlap the rule's `nets`. */
   "except-outside",
-  /** `domains` is null or lists an address, or no egress Allow rule selects a network set with domain names. */
+  /** `domains` lists an address, or no egress Allow rule selects a network set with domain names. */
   "ignored-domains",
   /** A peer selector is on the wrong side of a rule, such as `destination` in an ingress rule. */
   "selector-on-own-side",

@@ -159,3 +159,22 @@ test("a policy that is too large denies only in the directions that had a deny o
     egress: [{ action: "Deny" }],
   });
 });
+
+test("a condition without a value makes an allow rule match nothing, and a deny or pass rule deny", () => {
+  const fields = ["domains", "nets", "selector", "namespaceSelector", "services", "serviceAccounts", "ports"];
+  const sides = [...fields.map((field) => ({ [field]: null })), { serviceAccounts: { names: null } }];
+  for (const destination of sides) {
+    const rulesFor = (action: string) =>
+      policyOf({ egress: [{ action, protocol: "TCP", destination }, { action: "Log" }] }).outbound_rules;
+    assert.deepEqual(rulesFor("Allow"), [{ action: "log" }], JSON.stringify(destination));
+    for (const action of ["Deny", "Pass"])
+      assert.partialDeepStrictEqual(rulesFor(action), [{ action: "deny", protocol: "tcp" }, { action: "log" }]);
+  }
+});
+
+test("a field without a value is absent if another limits the same peer", () => {
+  const destination = { nets: ["192.0.2.0/24"], selector: null, domains: null, notNets: null, notPorts: null };
+  assert.deepEqual(policyOf({ egress: [{ action: "Allow", destination }] }).outbound_rules, [
+    { action: "allow", dst_nets: ["192.0.2.0/24"] },
+  ]);
+});

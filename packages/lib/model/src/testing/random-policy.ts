@@ -46,7 +46,8 @@ const MAX_REPAIRS = 10;
 const LONG_LIST = 12;
 
 function fieldOf(names: readonly string[], shape: Shape): Field {
-  const value = shape.wrapped ?? shape;
+  // An optional field can also be nullable.
+  const value = shape.wrapped?.wrapped ?? shape.wrapped ?? shape;
   const entry = value.item ?? value;
   const name = names.at(-1) ?? "";
   const keysOf = (spellings: readonly string[]): string[] =>

@@ -1,5 +1,6 @@
 /** Rules of Calico policies and profiles. */
 import { parseCidr } from "@bulrush/ip";
+import * as v from "valibot";
 import {
   anyCaseOf,
   type Check,
@@ -79,31 +80,40 @@ const accountNames = list(
   ),
 );
 
-const serviceAccountMatch = strictObject({ names: accountNames, selector });
-
 const celHasNoText = (name: string): string => `(!has(self.${name}) || self.${name} == '')`;
 const celHasNoEntries = (name: string): string => `(!has(self.${name}) || size(self.${name}) == 0)`;
 
+/** The API server would otherwise drop a null before the webhook could refuse it: see `noEmptyCondition`. */
+function keepsNull<T>(schema: Schema<T>): Schema<T> {
+  return v.nullable(schema) as Schema<T>;
+}
+
+const serviceAccountMatch = strictObject({ names: keepsNull(accountNames), selector: keepsNull(selector) });
+
 const entityRule = strictObject(
   {
-    nets: list(ruleNet),
+    nets: keepsNull(list(ruleNet)),
     notNets: list(excludedNet),
-    selector,
+    selector: keepsNull(selector),
     notSelector: selector,
-    namespaceSelector: ruleNamespaceSelector,
-    services: strictObject(
-      { name: string(dnsLabel), namespace: string(orEmpty(dnsLabel)) },
-      constraint({ message: "A service match requires a name", field: "name", violated: ({ name }) => !name }),
+    namespaceSelector: keepsNull(ruleNamespaceSelector),
+    services: keepsNull(
+      strictObject(
+        { name: string(dnsLabel), namespace: string(orEmpty(dnsLabel)) },
+        constraint({ message: "A service match requires a name", field: "name", violated: ({ name }) => !name }),
+      ),
     ),
-    ports: list(rulePort),
+    ports: keepsNull(list(rulePort)),
     notPorts: list(rulePort),
-    serviceAccounts: serviceAccountMatch,
-    domains: describe(
-      "Matches the addresses that the pod has resolved for these names. Only in the destination of an egress Allow rule.",
-      // An empty list would allow every destination.
-      list(
-        string(domainPattern),
-        expect("at least one domain name", ({ length }) => length > 0, { minItems: 1 }),
+    serviceAccounts: keepsNull(serviceAccountMatch),
+    domains: keepsNull(
+      describe(
+        "Matches the addresses that the pod has resolved for these names. Only in the destination of an egress Allow rule.",
+        // An empty list would allow every destination.
+        list(
+          string(domainPattern),
+          expect("at least one domain name", ({ length }) => length > 0, { minItems: 1 }),
+        ),
       ),
     ),
   },
@@ -352,6 +362,31 @@ const servicesHaveNamespace = inspect<RuleSpec>((rule, report) => {
   }
 });
 
+const PEER_FIELDS = ["nets", "selector", "namespaceSelector", "services", "serviceAccounts", "domains"] as const;
+
+/**
+ * A template that ranges over an empty list writes a field without a value. Taking that for an absent field would let
+ * everything through. In a Deny rule, it already fails closed.
+ */
+const noEmptyCondition = inspect<RuleSpec>((rule, report) => {
+  if (!/^(?:allow|pass)$/i.test(rule.action)) return;
+  const message = (subject: string): string =>
+    `Has no value, so the rule would match every ${subject}; give it one, or remove the field or the rule`;
+  for (const name of SIDES) {
+    const side: EntityRule = rule[name] ?? {};
+    for (const field of onlyNulls(side, PEER_FIELDS)) report(message("peer"), name, field);
+    for (const field of onlyNulls(side.serviceAccounts ?? {}, ["names", "selector"]))
+      report(message("service account"), name, "serviceAccounts", field);
+    if (side.ports === null && !side.services) report(message("port"), name, "ports");
+  }
+});
+
+/** Returns the fields that are null. Beside one that has a value, a null is only a template's way to omit an option. */
+function onlyNulls(conditions: Readonly<Record<string, unknown>>, fields: readonly string[]): string[] {
+  const isSet = (value: unknown): boolean => (Array.isArray(value) ? value.length > 0 : Boolean(value));
+  return fields.some((name) => isSet(conditions[name])) ? [] : fields.filter((name) => conditions[name] === null);
+}
+
 /** Rules in one direction of a policy or profile. A longer list fails validation, but is enforced in full if stored. */
 const MAX_RULES = 10_000;
 
@@ -363,7 +398,7 @@ const MAX_RULES = 10_000;
 export function ruleFieldsFor(scope: "namespaced" | "global" | "profile") {
   const rule = scope === "namespaced" ? anyRule : refine(anyRule, servicesHaveNamespace);
   const rules = (...checks: Check<RuleSpec>[]) =>
-    list(refine(rule, noDomainsIn("source", "a source"), ...checks), maxItems(MAX_RULES));
+    list(refine(rule, noEmptyCondition, noDomainsIn("source", "a source"), ...checks), maxItems(MAX_RULES));
   const egressDomains = scope === "profile" ? noDomainsIn("destination", "a profile") : domainsOnlyAllow;
   return {
     ingress: describe(

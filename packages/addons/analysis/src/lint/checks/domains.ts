@@ -22,9 +22,6 @@ export function* domainWarnings(context: LintContext): Iterable<Warning> {
 
 /** Checks the `domains` field of a rule's destination. `path` is the path of that field. */
 function* destinationWarnings(destination: JsonObject, entry: Warning["entry"], path: FieldPath): Iterable<Warning> {
-  // A template that ranges over an empty list writes null, and the API server drops the field.
-  if (destination["domains"] === null)
-    yield { code, entry, path, message: "domains has no value, so it does not limit the rule's destination" };
   const names = listInField(destination, "domains").map(String);
   for (const [index, name] of names.entries()) {
     if (!parseAddress(name)) continue;

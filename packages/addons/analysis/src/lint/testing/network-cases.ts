@@ -25,12 +25,6 @@ export const NETWORK_CASES: readonly LintCase[] = [
     undefined,
   ],
   [
-    "domains has no value",
-    "ignored-domains",
-    [gnp("p", { egress: [{ action: "Allow", destination: { domains: null } }] })],
-    "spec.egress[0].destination.domains",
-  ],
-  [
     "domains lists an address",
     "ignored-domains",
     [gnp("p", { egress: [{ action: "Allow", destination: { domains: ["example.com", "192.0.2.1"] } }] })],
