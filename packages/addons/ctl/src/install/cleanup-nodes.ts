@@ -1,5 +1,5 @@
 import { readFile } from "node:fs/promises";
-import { messageOf } from "@bulrush/base";
+import { formatList, messageOf } from "@bulrush/base";
 import { docsLink } from "@bulrush/base/docs";
 import type { TypedKubeClient } from "@bulrush/kube/typed-client";
 import {
@@ -25,6 +25,7 @@ import { podName } from "../cluster/pods.ts";
 import { freeNodes } from "./free-nodes.ts";
 import { connect, HOOK_FIELD_MANAGER, type Progress, requestIfFound, waitFor } from "./kubernetes.ts";
 import { CONTROL_POLICY, PROBE } from "./probe-policy.ts";
+import { removePolicyStatus } from "./remove-status.ts";
 
 /** How long the command waits for the nodes to be cleaned, unless `--timeout` is set. */
 const DEFAULT_TIMEOUT_SECONDS = 180;
@@ -34,7 +35,7 @@ const MAX_PROBE_EXIT_MS = 20_000;
 export const cleanupNodes: Command = {
   usage: ["cleanup-nodes -f FILE [--owner-job NAME] [--free-nodes] [--timeout DURATION]"],
   description: [
-    "Creates the DaemonSet in FILE, whose pods become ready when their node is clean, waits for them, and deletes it. Does not wait for unreachable nodes. Names the nodes that were not cleaned and exits with 1 if there are any. `helm uninstall` runs this command.",
+    "Creates the DaemonSet in FILE, whose pods become ready when their node is clean, waits for them, and deletes it. Does not wait for unreachable nodes. Names the nodes that were not cleaned and exits with 1 if there are any. Also removes the status from Kubernetes policies. `helm uninstall` runs this command.",
   ],
   options: [
     { name: "file", short: "f", value: "FILE", doc: "Manifest of the cleanup DaemonSet." },
@@ -81,8 +82,16 @@ async function run(args: Arguments, io: CommandIo): Promise<number> {
   const creation = apps.patchNamespacedDaemonSet({ namespace, name, body, fieldManager: HOOK_FIELD_MANAGER }, apply);
   await request(`create DaemonSet ${namespace}/${name}`, creation);
   try {
-    const uncleaned = await waitFor(io, timeoutMs, () => observeCleanup(kube, namespace, name));
-    if (uncleaned.length === 0) return 0;
+    const [uncleaned, statusFailures] = await Promise.all([
+      waitFor(io, timeoutMs, () => observeCleanup(kube, namespace, name)),
+      removePolicyStatus(io),
+    ]);
+    if (statusFailures.length > 0)
+      await io.err.write(
+        `error: Some policies still have a status: ${formatList(statusFailures, 3)}\n` +
+          `See ${docsLink("how-to/policy-status.md#turn-off-the-status")}\n`,
+      );
+    if (uncleaned.length === 0) return statusFailures.length === 0 ? 0 : 1;
     await io.err.write(
       `error: Some nodes were not cleaned:\n  ${uncleaned.join("\n  ")}\n` +
         `They keep the last policy and drop the traffic of new pods. See ${docsLink("how-to/uninstall.md#clean-up-nodes-later")}\n`,

@@ -10,17 +10,11 @@ import {
   type PolicyKind,
   ROLLBACK_ANNOTATIONS,
   STATUS_ANNOTATION,
+  STATUS_CONDITION,
 } from "@bulrush/model";
 import type { CoreV1Event, V1ObjectMeta } from "@kubernetes/client-node";
 import type { ClusterAccess } from "../leader/lease.ts";
-import {
-  CONDITION,
-  type StatusCondition,
-  eventNamespace,
-  KIND_LABEL,
-  type StatusTarget,
-  writerOf,
-} from "./status-targets.ts";
+import { type StatusCondition, eventNamespace, KIND_LABEL, type StatusTarget, writerOf } from "./status-targets.ts";
 import type { PolicyObject, StatusWriter } from "./status-writer.ts";
 
 export interface PolicySource {
@@ -98,7 +92,7 @@ function toPolicy(
   const conditions = Array.isArray(object.status?.conditions)
     ? (object.status.conditions as (StatusCondition | null)[])
     : [];
-  const own = conditions.find((condition) => condition?.type === CONDITION);
+  const own = conditions.find((condition) => condition?.type === STATUS_CONDITION);
   const message = target === "annotation" ? annotation?.replace(/ as of \S+$/, "") : own?.message;
   const times = [object.metadata.creationTimestamp, ...(object.metadata.managedFields ?? []).map(({ time }) => time)];
   const ageMs = access.clock.nowMs() - maxOf(times.map((time) => Date.parse(String(time)) || 0));

@@ -2,7 +2,7 @@
 import { hash } from "node:crypto";
 import type { Collection, KubeFetch, KubeRequest } from "@bulrush/kube";
 import { typedApi } from "@bulrush/kube/client-node";
-import { formatTimestamp, KIND_BY_KEY, objectName, STATUS_ANNOTATION } from "@bulrush/model";
+import { formatTimestamp, KIND_BY_KEY, objectName, STATUS_ANNOTATION, STATUS_CONDITION } from "@bulrush/model";
 import type { PolicyStatus } from "@bulrush/fleet";
 import type { CoreV1Event, V1Condition } from "@kubernetes/client-node";
 import { V1MicroTime } from "@kubernetes/client-node/dist/types.js";
@@ -14,8 +14,6 @@ export type StatusTarget = "condition" | "annotation" | "event";
 
 export type StatusCondition = Partial<V1Condition>;
 
-/** The type of Bulrush's condition. */
-export const CONDITION = "bulrush.io/Enforced";
 /** The label of a status Event. Its value is the policy's kind. */
 export const KIND_LABEL = "bulrush.io/status-of";
 const COMPONENT = "bulrush-status";
@@ -68,10 +66,10 @@ async function writeCondition(
 ): Promise<void> {
   const { name, generation, revision, conditions } = policy;
   const status = conditionStatus(reason);
-  const unchanged = conditions.find((each) => each?.type === CONDITION && each.status === status);
+  const unchanged = conditions.find((each) => each?.type === STATUS_CONDITION && each.status === status);
   const lastTransitionTime = unchanged?.lastTransitionTime ?? formatTimestamp(nowMs);
-  const own = { type: CONDITION, status, reason, message, observedGeneration: generation, lastTransitionTime };
-  const others = conditions.filter((each) => each?.type !== CONDITION);
+  const own = { type: STATUS_CONDITION, status, reason, message, observedGeneration: generation, lastTransitionTime };
+  const others = conditions.filter((each) => each?.type !== STATUS_CONDITION);
   const body = { metadata: { resourceVersion: revision }, status: { conditions: [...others, own] } };
   const api = await typedApi(fetch, "CustomObjectsApi", { ...options, headers: MERGE_PATCH });
   await api.patchClusterCustomObjectStatus({ ...resourceOf(policy), name, body, fieldManager: COMPONENT });

@@ -42,6 +42,8 @@ export const EARLY_ADDRESSES_ANNOTATION = "bulrush.io/pod-ips";
 
 /** The annotation in which the status writer reports on a Kubernetes NetworkPolicy. */
 export const STATUS_ANNOTATION = "bulrush.io/status";
+/** The type of the condition in which the manager writes the status of a cluster-scoped Kubernetes policy. */
+export const STATUS_CONDITION = "bulrush.io/Enforced";
 
 /**
  * Marks a Node's address annotations as written by Bulrush's networking. Calico uses the same keys, and cleanup must not
