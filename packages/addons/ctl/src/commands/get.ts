@@ -19,7 +19,7 @@ import { withWriter } from "../store/with-writer.ts";
 export const get: Command = withOutputFormat({
   usage: ["get KIND[,KIND] [NAME...] [-n NAMESPACE | -A] [-l SELECTOR] [-o FORMAT]"],
   description: [
-    "Print all resources of a kind, or the named resources, from the datastore. KIND is a plural, singular or short name (np, netpol, gnp, hep, pool, ...), `calico` for the Calico kinds that every datastore stores, or `all`. `networkpolicies` refers to Calico policies and `netpol` or `networkpolicies.networking.k8s.io` to Kubernetes policies.",
+    "Print all resources of a kind, or the named resources, from the datastore. KIND is a plural, singular or short name (np, netpol, gnp, hep, pool, ...), `calico` for the Calico kinds that every datastore stores, `policies` for all kinds of policy, or `all`. `networkpolicies` refers to Calico policies and `netpol` or `networkpolicies.networking.k8s.io` to Kubernetes policies.",
     "In JSON and YAML, multiple resources are printed as a List that apply accepts. Exits with 1 if a named resource does not exist or if stored data is malformed. Malformed data is reported on standard error, and the other resources are still printed.",
     DATASTORE_HELP,
   ],

@@ -1,6 +1,14 @@
 import { nearestName } from "@bulrush/base";
 import type { ResourceType } from "@bulrush/convert";
-import { CALICO_V3, type KindInfo, KINDS, lookupKind } from "@bulrush/model";
+import {
+  CALICO_V3,
+  KIND_BY_KEY,
+  type KindInfo,
+  KINDS,
+  lookupKind,
+  POLICY_KINDS,
+  type PolicyKind,
+} from "@bulrush/model";
 import { usageError } from "../errors.ts";
 
 const FULL_NAMES: ReadonlySet<string> = new Set(KINDS.flatMap(({ kind, plural }) => [kind.toLowerCase(), plural]));
@@ -40,6 +48,7 @@ const DERIVED_KINDS: ReadonlySet<string> = new Set(["Node", "WorkloadEndpoint", 
 const CATEGORIES: ReadonlyMap<string, readonly KindInfo[]> = new Map([
   ["all", KINDS],
   ["calico", KINDS.filter(({ apiVersion, kind }) => apiVersion === CALICO_V3 && !DERIVED_KINDS.has(kind))],
+  ["policies", Object.keys(POLICY_KINDS).map((kind) => KIND_BY_KEY[kind as PolicyKind])],
 ]);
 
 /** Returns whether a list for {@link parseTypes} has a category. */
