@@ -17,6 +17,8 @@ import { type NodeContainer, readNodeContainers, readNodes } from "./read-cluste
 const CALICO_GROUPS = ["projectcalico.org/v3", "crd.projectcalico.org/v1"];
 /** Open vSwitch also runs beside other CNI plugins, such as for the secondary networks of virtual machines. */
 const INCONCLUSIVE_CONTAINER = "openvswitch";
+/** Beside another plugin, Cilium attaches its programs to that plugin's pods, or takes over their configuration. */
+const CHAINING_CONTAINER = "cilium-agent";
 /** The failed release keeps its name, so `helm install` cannot be repeated. Its uninstall hook would run on every node. */
 const NEXT_STEPS =
   "To install anyway, repeat the command as `helm upgrade --install ... --set skipPreflight=true`, or omit --preflight. " +
@@ -61,22 +63,33 @@ async function isInitialized(config: KubernetesDatastoreConfig): Promise<boolean
 }
 
 /**
- * Returns the finding of an unsupported CNI plugin that runs on every Linux node. One that is left over, covers only some
- * nodes or runs beside a supported plugin may not attach the pods that Bulrush is to protect.
+ * Returns the finding of an unsupported CNI plugin that runs on every Linux node. One that is left over or covers only some
+ * nodes may not attach the pods that Bulrush is to protect. Nor may one beside a supported plugin, where it can serve
+ * secondary networks, unless it chains itself after that plugin.
  */
 function provedIncompatibility(
   nodes: readonly V1Node[],
   containers: readonly NodeContainer[],
 ): PreflightFinding | undefined {
-  const linuxNodes = nodes.filter(({ metadata }) => metadata?.labels?.["kubernetes.io/os"] !== "windows");
+  const linuxNodes = nodes.filter(canRunAgent);
   const hasReadyNode = linuxNodes.some(({ status }) =>
     status?.conditions?.some((condition) => condition.type === "Ready" && condition.status === "True"),
   );
   const running = containers.filter(({ daemonSet }) => (daemonSet.status?.numberReady ?? 0) > 0);
-  if (!hasReadyNode || checkCni(running).some(({ status }) => status === "pass")) return undefined;
+  if (!hasReadyNode) return undefined;
+  const hasSupportedPlugin = checkCni(running).some(({ status }) => status === "pass");
   const everywhere = running.filter(
     ({ daemonSet }) => (daemonSet.status?.desiredNumberScheduled ?? 0) >= linuxNodes.length,
   );
-  const conclusive = everywhere.filter(({ container }) => container.name !== INCONCLUSIVE_CONTAINER);
+  const conclusive = everywhere.filter(({ container: { name } }) =>
+    hasSupportedPlugin ? name === CHAINING_CONTAINER : name !== INCONCLUSIVE_CONTAINER,
+  );
   return checkCni(conclusive).find(({ status }) => status === "fail");
+}
+
+/** Fargate and other virtual nodes run no DaemonSet. */
+function canRunAgent({ metadata }: V1Node): boolean {
+  const labels = metadata?.labels ?? {};
+  const isVirtual = labels["eks.amazonaws.com/compute-type"] === "fargate" || labels["type"] === "virtual-kubelet";
+  return labels["kubernetes.io/os"] !== "windows" && !isVirtual;
 }
