@@ -1,6 +1,6 @@
 import { hasCode } from "@bulrush/base";
 import { docsLink } from "@bulrush/base/docs";
-import { contextNamespace, KubeError, type KubeTransport } from "@bulrush/kube";
+import { KubeError, type KubeTransport } from "@bulrush/kube";
 import type { V1ClusterRoleBinding, V1Pod } from "@kubernetes/client-node";
 import { installationNamespace } from "../cli/cluster-options.ts";
 import type { Arguments } from "../cli/command.ts";
@@ -14,6 +14,7 @@ export const MANAGER_PODS = "app.kubernetes.io/name=bulrush,k8s-app=bulrush-mana
 export const AGENT_PODS = "app.kubernetes.io/name=bulrush,k8s-app in (bulrush-agent,bulrush-shadow)";
 
 const BINDING = "bulrush-typha";
+const DEFAULT_NAMESPACE = "kube-system";
 /** A request to find the installation or its pods fails if the API server is silent for this long. */
 const DISCOVERY_TIMEOUT_MS = 15_000;
 
@@ -21,8 +22,6 @@ const DISCOVERY_TIMEOUT_MS = 15_000;
 export interface Installation {
   readonly transport: KubeTransport;
   readonly namespace: string;
-  /** True if only pod labels point to the namespace, which may then belong to a tenant. */
-  readonly isGuessed?: boolean;
 }
 
 /**
@@ -33,8 +32,7 @@ export interface Installation {
 export async function findInstallation(args: Arguments, io: CommandIo): Promise<Installation> {
   const given = installationNamespace(args);
   if (given !== undefined && !/^[a-z0-9-]+$/.test(given)) throw usageError(`"${given}" is not a namespace name`);
-  const settings = kubernetesSettings(io);
-  const transport = await openKube(settings);
+  const transport = await openKube(kubernetesSettings(io));
   if (given !== undefined) return { transport, namespace: given };
 
   const tried: string[] = [];
@@ -55,7 +53,7 @@ export async function findInstallation(args: Arguments, io: CommandIo): Promise<
       return undefined;
     }
   };
-  // A tenant can give a pod Typha's labels, but cannot create a cluster-scoped binding.
+  // A tenant can give a pod Typha's labels, but cannot create a cluster-scoped binding. The chart lets every user read it.
   const binding = await read<V1ClusterRoleBinding>(
     `get ClusterRoleBinding ${BINDING}`,
     `/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/${BINDING}`,
@@ -63,20 +61,12 @@ export async function findInstallation(args: Arguments, io: CommandIo): Promise<
   const bound = binding?.subjects?.find(({ name }) => name === BINDING)?.namespace;
   if (bound !== undefined) return { transport, namespace: bound };
 
-  // The namespaces that the guides use, for a user who has a Role there but no cluster-wide access.
-  const likely = new Set(["kube-system", "bulrush", (await contextNamespace(settings)) ?? "default"]);
-  for (const scope of [...likely, undefined]) {
-    const where = scope === undefined ? "all namespaces" : `namespace ${scope}`;
-    const path = scope === undefined ? "/api/v1/pods" : `/api/v1/namespaces/${scope}/pods`;
-    const list = await read<{ items: V1Pod[] }>(`list pods in ${where}`, path, { labelSelector: TYPHA_PODS });
-    const [namespace, ...others] = new Set(list?.items.filter(isScheduled).map(({ metadata }) => metadata?.namespace));
-    if (others.length > 0)
-      throw inputError(
-        `Several namespaces have Typha pods: ${[namespace, ...others].join(", ")}. Set --bulrush-namespace.`,
-      );
-    if (namespace !== undefined) return { transport, namespace, isGuessed: namespace !== "kube-system" };
-    if (list !== undefined) tried.push(`No pod in ${where} has the labels ${TYPHA_PODS}`);
-  }
+  // Only administrators can create pods in kube-system. Any other namespace may be a tenant's.
+  const path = `/api/v1/namespaces/${DEFAULT_NAMESPACE}/pods`;
+  const where = `namespace ${DEFAULT_NAMESPACE}`;
+  const list = await read<{ items: V1Pod[] }>(`list pods in ${where}`, path, { labelSelector: TYPHA_PODS });
+  if (list?.items.some(isScheduled)) return { transport, namespace: DEFAULT_NAMESPACE };
+  if (list !== undefined) tried.push(`No pod in ${where} has the labels ${TYPHA_PODS}`);
   const { server } = await transport.credentials();
   const advice =
     refusal === undefined

@@ -22,9 +22,8 @@ export async function readToken(file: string): Promise<string> {
  * Returns a token in response to Typha's WWW-Authenticate header: the configured one, or else a new token of the viewer
  * ServiceAccount. That works with any kind of kubeconfig, and never reveals the user's own credentials to Typha.
  *
- * @param installation The cluster and namespace of a discovered Typha. Its challenge is then ignored, so that a pod
- * that only has Typha's labels cannot obtain the token of another namespace. A configured token is never sent to a
- * guessed namespace.
+ * @param installation The cluster and namespace of a discovered Typha. Its challenge is then ignored, so that it
+ * cannot obtain the token of another namespace.
  */
 export async function adminToken(
   args: Arguments,
@@ -33,10 +32,6 @@ export async function adminToken(
   installation?: Installation,
 ): Promise<string> {
   const file = tokenFileOf(args, io);
-  if (file !== undefined && installation?.isGuessed === true)
-    throw new Error(
-      `the token was not sent, because only pod labels indicate that Bulrush is in namespace ${installation.namespace}. To confirm it, set --bulrush-namespace`,
-    );
   if (file !== undefined) return readToken(file);
   const namespace = installation?.namespace ?? /^Bearer realm="([a-z0-9-]+)"$/.exec(challenge)?.[1];
   if (namespace === undefined) throw new Error("the server requires a token; set --token-file");
