@@ -19,7 +19,7 @@ const rejection = v.object({
 const notices = v.object({
   listed: doc(
     list(nodeProblem, NODE_REPORT_LIMITS.notices),
-    "BlockedPod, StartupTaintKept, StateNotSaved, UploadFailing, PacketsDropped, AddressRefused, MarkOverlap, MissingKernelFeature, UnknownPod, ConnectionsKept and DomainNamesIgnored notices, then at most one DegradedIdentity notice for the node.",
+    "BlockedPod, StartupTaintKept, StateNotSaved, UploadFailing, PacketsDropped, PacketsWouldDrop, AddressRefused, MarkOverlap, MissingKernelFeature, UnknownPod, ConnectionsKept and DomainNamesIgnored notices, then at most one DegradedIdentity notice for the node.",
   ),
   omitted: doc(count, "BlockedPod notices that did not fit in listed."),
 });
