@@ -931,6 +931,98 @@ spec:
     - {name: uploads, port: 5474, protocol: TCP, targetPort: uploads}
     - {name: webhook, port: 5476, protocol: TCP, targetPort: webhook}
 ---
+# Source: bulrush/templates/manager/anchor.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: bulrush-record-anchor
+  namespace: "kube-system"
+  labels:
+    k8s-app: bulrush-record-anchor
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-record-anchor
+    app.kubernetes.io/version: "0.3.0"
+spec:
+  replicas: 1
+  revisionHistoryLimit: 2
+  selector:
+    matchLabels:
+      k8s-app: bulrush-record-anchor
+  strategy:
+    type: RollingUpdate
+    rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
+  template:
+    metadata:
+      labels:
+        k8s-app: bulrush-record-anchor
+        app.kubernetes.io/name: bulrush
+        app.kubernetes.io/instance: "bulrush"
+        app.kubernetes.io/component: bulrush-record-anchor
+      annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
+    spec:
+      automountServiceAccountToken: false
+      terminationGracePeriodSeconds: 1
+      affinity:
+        podAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - labelSelector:
+              matchLabels:
+                k8s-app: bulrush-manager
+            topologyKey: kubernetes.io/hostname
+      dnsPolicy: Default
+      enableServiceLinks: false
+      hostNetwork: true
+      nodeSelector:
+        kubernetes.io/os: linux
+      priorityClassName: system-cluster-critical
+      securityContext:
+        fsGroup: 10001
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      tolerations:
+      - key: CriticalAddonsOnly
+        operator: Exists
+      - key: node-role.kubernetes.io/control-plane
+        operator: Exists
+      - key: node-role.kubernetes.io/master
+        operator: Exists
+      - key: node.cloudprovider.kubernetes.io/uninitialized
+        operator: Exists
+      - key: node.kubernetes.io/network-unavailable
+        operator: Exists
+      - effect: NoExecute
+        key: node.kubernetes.io/unreachable
+        operator: Exists
+        tolerationSeconds: 30
+      - key: startup-taint.cluster-autoscaler.kubernetes.io/bulrush
+        operator: Exists
+      - key: readiness.k8s.io/bulrush
+        operator: Exists
+      containers:
+        - name: bulrush-record-anchor
+          image: "bulrush-typha:0.3.0"
+          command: [sleep, infinity]
+          imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          envFrom:
+            # Overrides KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT on clusters without kube-proxy.
+            - configMapRef:
+                name: kubernetes-services-endpoint
+                optional: true
+          resources:
+            requests: {cpu: 1m, memory: 16Mi}
+            limits: {memory: 32Mi}
+---
 # Source: bulrush/templates/manager/deployment.yaml
 apiVersion: apps/v1
 kind: Deployment
@@ -944,7 +1036,7 @@ metadata:
     app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/version: "0.3.0"
   annotations:
-    bulrush.io/storage: ephemeral
+    bulrush.io/storage: node
 spec:
   replicas: 1
   revisionHistoryLimit: 2
@@ -952,9 +1044,8 @@ spec:
     matchLabels:
       k8s-app: bulrush-manager
   strategy:
-    type: RollingUpdate
-    # Without a spare node, a new replica can start only after an old one has released the host ports.
-    rollingUpdate: {maxSurge: 0, maxUnavailable: 1}
+    # The database must have one writer. A pod that is still stopping would also keep the next one off its node.
+    type: Recreate
   template:
     metadata:
       labels:
@@ -967,38 +1058,78 @@ spec:
     spec:
       serviceAccountName: bulrush-manager
       terminationGracePeriodSeconds: 30
-      hostNetwork: true
+      affinity:
+        podAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  k8s-app: bulrush-record-anchor
+              topologyKey: kubernetes.io/hostname
+            weight: 100
       dnsPolicy: Default
       enableServiceLinks: false
-      priorityClassName: "system-cluster-critical"
+      hostNetwork: true
       nodeSelector:
         kubernetes.io/os: linux
+      priorityClassName: system-cluster-critical
       securityContext:
         fsGroup: 10001
         runAsGroup: 10001
         runAsNonRoot: true
         runAsUser: 10001
+        seLinuxOptions:
+          level: s0
+          type: spc_t
         seccompProfile:
           type: RuntimeDefault
       tolerations:
-        - key: CriticalAddonsOnly
-          operator: Exists
-        - key: node-role.kubernetes.io/control-plane
-          operator: Exists
-        - key: node-role.kubernetes.io/master
-          operator: Exists
-        - key: node.cloudprovider.kubernetes.io/uninitialized
-          operator: Exists
-        - key: node.kubernetes.io/network-unavailable
-          operator: Exists
-        - effect: NoExecute
-          key: node.kubernetes.io/unreachable
-          operator: Exists
-          tolerationSeconds: 30
-        - key: startup-taint.cluster-autoscaler.kubernetes.io/bulrush
-          operator: Exists
-        - key: readiness.k8s.io/bulrush
-          operator: Exists
+      - key: CriticalAddonsOnly
+        operator: Exists
+      - key: node-role.kubernetes.io/control-plane
+        operator: Exists
+      - key: node-role.kubernetes.io/master
+        operator: Exists
+      - key: node.cloudprovider.kubernetes.io/uninitialized
+        operator: Exists
+      - key: node.kubernetes.io/network-unavailable
+        operator: Exists
+      - effect: NoExecute
+        key: node.kubernetes.io/unreachable
+        operator: Exists
+        tolerationSeconds: 30
+      - key: startup-taint.cluster-autoscaler.kubernetes.io/bulrush
+        operator: Exists
+      - key: readiness.k8s.io/bulrush
+        operator: Exists
+      # The kubelet creates a host path for root. If a chown fails, the manager reports that it cannot write there.
+      initContainers:
+        - name: own-state
+          image: "bulrush-typha:0.3.0"
+          command: [sh, -c, "chown -hR 10001:10001 /var/lib/bulrush-manager || true"]
+          envFrom:
+          - configMapRef:
+              name: kubernetes-services-endpoint
+              optional: true
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              add:
+              - CHOWN
+              - DAC_OVERRIDE
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
+            runAsNonRoot: false
+            runAsUser: 0
+          terminationMessagePolicy: FallbackToLogsOnError
+          resources:
+            requests:
+              cpu: 50m
+              memory: 128Mi
+          volumeMounts:
+            - {name: state, mountPath: /var/lib/bulrush-manager}
       containers:
         - name: bulrush-manager
           image: "bulrush-typha:0.3.0"
@@ -1076,8 +1207,6 @@ spec:
               value: /var/lib/bulrush-manager
             - name: MANAGER_STORAGELIMIT
               value: 10Gi
-            - name: MANAGER_STATEDIRISEPHEMERAL
-              value: "true"
             - name: MANAGER_POLICYSTATUS
               value: annotations
           ports:
@@ -1141,7 +1270,7 @@ spec:
               - secret: {name: bulrush-manager-webhook-certs, optional: true}
               - secret: {name: bulrush-manager-webhook-token, optional: true}
         - name: state
-          emptyDir: {sizeLimit: "10Gi"}
+          hostPath: {path: /var/lib/bulrush-flow-record, type: DirectoryOrCreate}
 ---
 # Source: bulrush/templates/user-roles.yaml
 # Kubernetes adds the rules of view to edit and admin. No role here covers tiers, status or deadlines.

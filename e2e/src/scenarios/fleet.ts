@@ -313,7 +313,7 @@ export const fleet: Scenario = {
         0,
         /is healthy \(namespace network-policy\)/,
         /3 of 3 connected/,
-        /Manager: .*SQLite \(ephemeral\)/,
+        /Manager: .*SQLite(?! \(ephemeral)/,
       );
       for (const check of checks) {
         progress(check.name);

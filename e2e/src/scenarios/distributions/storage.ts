@@ -29,7 +29,7 @@ export async function installWithoutVolume(cluster: Cluster, node: ClusterNode):
   await rollOut("daemonset/bulrush-agent");
   await expectWebhook(cluster);
   await expectEnforcement(cluster, node);
-  const remedy = /manager\.storage\.type=ephemeral/;
+  const remedy = /manager\.storage\.type=node/;
   await waitFor("status to give the remedy", async () => assert.match(await status(), remedy), CLUSTER_WAIT);
   assert.match(await status(), /Bulrush is unhealthy[^]*ManagerDown/);
   await followGuide(cluster, "uninstall");
@@ -37,7 +37,7 @@ export async function installWithoutVolume(cluster: Cluster, node: ClusterNode):
   await cluster.kubectl("get", NAMESPACE, "pvc/bulrush-manager");
 
   await followGuide(cluster, "install", { flags: "--wait=hookOnly" });
-  await followGuide(cluster, "storage-ephemeral");
+  await followGuide(cluster, "storage-node");
   await rollOut("deployment/bulrush-manager");
   await waitFor("status to be healthy", async () => assert.match(await status(), /Bulrush is healthy/), CLUSTER_WAIT);
   await followGuide(cluster, "uninstall");

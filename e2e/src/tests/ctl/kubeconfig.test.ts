@@ -54,12 +54,12 @@ describe("bulrushctl with only a kubeconfig", { skip: skipWithoutKube() }, () =>
   test("lists where it looked if Bulrush is not installed", async () => {
     const { code, err } = await run("status");
     assert.equal(code, 1);
-    assert.match(err, /ClusterRoleBinding bulrush-typha: 404[^]*namespace kube-system[^]*all namespaces/);
+    assert.match(err, /ClusterRoleBinding bulrush-typha: 404[^]*namespace kube-system/);
   });
 
   test("ignores a tenant's pod that has Typha's labels, and says why the real pod is not running", async () => {
     const labels = { "app.kubernetes.io/name": "bulrush", "k8s-app": "calico-typha" };
-    for (const namespace of ["tenant", "netpol"]) {
+    for (const namespace of ["tenant", "shop", "netpol"]) {
       await server.admin.create({
         apiVersion: "v1",
         kind: "ServiceAccount",
@@ -73,7 +73,7 @@ describe("bulrushctl with only a kubeconfig", { skip: skipWithoutKube() }, () =>
         spec,
       });
     }
-    assert.match((await run("status")).err, /Several namespaces have Typha pods: netpol, tenant/);
+    assert.match((await run("status")).err, /Cannot find Bulrush in the cluster/);
     await server.admin.create({
       apiVersion: "rbac.authorization.k8s.io/v1",
       kind: "ClusterRoleBinding",
@@ -109,9 +109,6 @@ describe("bulrushctl with only a kubeconfig", { skip: skipWithoutKube() }, () =>
     const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
     const metadata = { name: "bulrush-manager", namespace: "netpol" };
     await server.admin.create({ apiVersion: "v1", kind: "PersistentVolumeClaim", metadata, spec });
-    assert.match(
-      (await run("status")).out,
-      /error: ManagerVolumePending: .*\n +Remedy: .*manager.storage.type=ephemeral/,
-    );
+    assert.match((await run("status")).out, /error: ManagerVolumePending: .*\n +Remedy: .*manager.storage.type=node/);
   });
 });

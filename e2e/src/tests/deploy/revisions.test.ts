@@ -107,7 +107,16 @@ for (const { name: platform, apiServer, binary } of PLATFORMS)
       assert.equal(await stops(), true);
       assert.equal(await stops(await render(["--set=crds.install=false,skipPreflight=true"])), false);
       await setNetworkPlugin("kube-flannel", 1);
-      assert.equal(await stops(), false, "beside a supported plugin");
+      assert.equal(await stops(), true, "chained after a supported plugin");
+      await setNetworkPlugin("cilium-agent", 0);
+      await setNetworkPlugin("antrea-agent", 1);
+      assert.equal(await stops(), false, "for a leftover, and for a secondary network beside a supported plugin");
+      await setNetworkPlugin("antrea-agent", 0);
+      await setNetworkPlugin("cilium-agent", 1);
+      const fargate = { name: "fargate", labels: { "eks.amazonaws.com/compute-type": "fargate" } };
+      await kube.admin.create({ apiVersion: "v1", kind: "Node", metadata: fargate });
+      assert.equal(await stops(), true, "beside a node that runs no DaemonSet");
+      await kubectl("delete", "node/fargate");
       await setNetworkPlugin("kube-flannel", 0);
       await addNode("second");
       assert.equal(await stops(), false, "on only some nodes");
@@ -180,6 +189,21 @@ for (const { name: platform, apiServer, binary } of PLATFORMS)
       await deploy("--no-hooks");
       await run(binary, "rollback", "bulrush", "1", "--no-hooks");
       assert.equal(await claimUid(), uid);
+    });
+
+    test(`an upgrade moves the record out of the emptyDir of ${EARLIER.version}, and a rollback works`, async (t) => {
+      t.after(() => run(binary, "uninstall", "bulrush", "--no-hooks", "--ignore-not-found"));
+      await kubectl("delete", "storageclasses", "--all");
+      t.after(() => addDefaultClass("standard"));
+      const volume = (): Promise<string> =>
+        kubectl("get", "deployment/bulrush-manager", '-o=jsonpath={..volumes[?(@.name=="state")]}');
+      await installEarlier();
+      assert.match(await volume(), /emptyDir/);
+      await deploy("--reuse-values");
+      assert.match(await volume(), /hostPath/);
+      await run(binary, "rollback", "bulrush", "1", "--no-hooks");
+      assert.match(await volume(), /emptyDir/);
+      assert.doesNotMatch(await kubectl("get", "deployments", "-o=name"), /anchor/);
     });
 
     test("an upgrade replaces a deleted claim once it is gone", async (t) => {

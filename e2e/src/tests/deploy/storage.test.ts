@@ -52,14 +52,16 @@ describe("the manager's storage", { skip: skipWithoutKube() }, () => {
     const state = volumes.find(({ name }) => name === "state");
     const env = envOf(containerOf(objects, "bulrush-manager"));
     assert.equal(env["MANAGER_STATEDIRISEPHEMERAL"] === "true", state?.emptyDir !== undefined);
+    assert.equal(podsOf(objects).has("bulrush-record-anchor"), state?.hostPath !== undefined);
+    if (state?.hostPath) return "node";
     return state === undefined ? "postgresql" : state.emptyDir ? "ephemeral" : "volume";
   }
 
-  test("is ephemeral without a default class, and changes only with an explicit value", async () => {
+  test("is on the node without a default class, and changes only with an explicit value", async () => {
     await addClass("other", false);
-    assert.equal(await deploy(), "ephemeral");
+    assert.equal(await deploy(), "node");
     await addClass("standard", true);
-    assert.equal(await deploy(), "ephemeral");
+    assert.equal(await deploy(), "node");
     assert.equal(await deploy("--set=manager.storage.className=other,manager.storage.size=20Gi"), "volume");
     assert.equal(await deploy(), "volume");
     assert.equal(await deploy("--set=manager.storage.size=9Gi"), "volume");
@@ -91,7 +93,8 @@ describe("the manager's storage", { skip: skipWithoutKube() }, () => {
     assert.equal(await deploy(), "volume");
     assert.equal(await claimed(), "standard 10Gi");
     assert.equal(await deploy("--set=manager.storage.type=ephemeral"), "ephemeral");
-    assert.equal(await deploy(), "ephemeral");
+    assert.equal(await deploy("--reuse-values"), "ephemeral");
+    assert.equal(await deploy("--reset-values"), "volume");
   });
 
   test("ignores the default class of EKS until its driver is installed", async () => {
@@ -104,7 +107,7 @@ describe("the manager's storage", { skip: skipWithoutKube() }, () => {
       "--dry-run=server",
       `--values=${join(CHART, "values/eks.yaml")}`,
     ];
-    assert.match(await run(helmBinary, ...args), /bulrush.io\/storage: ephemeral/);
+    assert.match(await run(helmBinary, ...args), /bulrush.io\/storage: node/);
     const metadata = { name: "ebs.csi.aws.com" };
     await kube.admin.create({ apiVersion: "storage.k8s.io/v1", kind: "CSIDriver", metadata, spec: {} });
     assert.match(await run(helmBinary, ...args), /bulrush.io\/storage: volume/);

@@ -4,8 +4,8 @@
 {{- end }}
 
 {{/*
-Where the record is kept: postgresql, volume, ephemeral, or none without a manager. "auto" keeps what is installed, so that an upgrade never loses
-the record. It resolves to ephemeral in "helm template", which cannot see the cluster.
+Where the record is kept: postgresql, volume, node, ephemeral, or none without a manager. "auto" keeps what is installed, so that an
+upgrade never loses the record, unless that is ephemeral. It resolves to node in "helm template", which cannot see the cluster.
 */}}
 {{- define "bulrush.manager.storage" -}}
 {{- $storage := .Values.manager.storage }}
@@ -17,10 +17,41 @@ the record. It resolves to ephemeral in "helm template", which cannot see the cl
 {{- else if eq $installed "postgresql" }}
   {{- fail "manager.postgresql.secret is empty, but the record is in PostgreSQL; set it again, or set manager.storage.type to start a new record" }}
 {{- else if $storage.className }}volume
-{{- else if $installed }}{{ $installed }}
+{{- else if has $installed (list "volume" "node") }}{{ $installed }}
 {{- else if or (eq (dig "status" "phase" "" $claim) "Bound") (include "bulrush.hasDefaultClass" .) }}volume
-{{- else }}ephemeral
+{{- else }}node
 {{- end }}
+{{- end }}
+
+{{/* The volume of a record in a directory of the manager's node. A standalone manager's package has /var/lib/bulrush-manager. */}}
+{{- define "bulrush.manager.nodeVolume" -}}
+hostPath: {path: /var/lib/bulrush-flow-record, type: DirectoryOrCreate}
+{{- end }}
+
+{{/* A pod affinity term for the node of the pods with this k8s-app label. See anchor.yaml. */}}
+{{- define "bulrush.manager.sameNodeAs" -}}
+topologyKey: kubernetes.io/hostname
+labelSelector:
+  matchLabels: {k8s-app: {{ . }}}
+{{- end }}
+
+{{/* A container that runs a shell command as root on the manager's host paths. Takes a dict: root, name, image, command, mount. */}}
+{{- define "bulrush.manager.rootContainer" -}}
+- name: {{ .name }}
+  image: {{ include "bulrush.image" (list .root .image) }}
+  command: [sh, -c, {{ quote .command }}]
+  {{- $asRoot := dict "securityContext" (dict "runAsUser" 0 "runAsNonRoot" false) }}
+  {{- merge $asRoot (include "bulrush.containerDefaults" (list .root (list "CHOWN" "DAC_OVERRIDE")) | fromYaml) | toYaml | nindent 2 }}
+  resources:
+    {{- toYaml .root.Values.hooks.resources | nindent 4 }}
+  volumeMounts:
+    - {{ .mount }}
+{{- end }}
+
+{{/* The init container with which the uninstall deletes a record from a node. It needs the volume flow-record. */}}
+{{- define "bulrush.manager.deleteRecord" -}}
+{{ include "bulrush.manager.rootContainer" (dict "root" . "name" "delete-flow-record" "image" "bulrush-agent"
+  "command" "find /flow-record -mindepth 1 -delete" "mount" "{name: flow-record, mountPath: /flow-record}") }}
 {{- end }}
 
 {{/* The options of "bulrushctl initialize" for the claim, as a YAML list. Arguments: root, "create" or "update". */}}

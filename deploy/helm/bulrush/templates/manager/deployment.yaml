@@ -18,8 +18,8 @@ spec:
     matchLabels:
       k8s-app: bulrush-manager
   strategy:
-    {{- if eq $storage "volume" }}
-    # The database must have one writer, even on a volume that two nodes can mount.
+    {{- if has $storage (list "volume" "node") }}
+    # The database must have one writer. A pod that is still stopping would also keep the next one off its node.
     type: Recreate
     {{- else }}
     type: RollingUpdate
@@ -36,25 +36,27 @@ spec:
       serviceAccountName: bulrush-manager
       terminationGracePeriodSeconds: 30
       {{- $pod := include "bulrush.helperPod" (list . list) | replace "dnsPolicy: Default" (print "dnsPolicy: " $dnsPolicy) }}
-      {{- if $export.file }}
-        {{- /* The file is on a host path, which only the agent's SELinux type may write. */}}
+      {{- if or $export.file (eq $storage "node") }}
+        {{- /* Only the agent's SELinux type may write to a host path. */}}
         {{- $fields := fromYaml $pod }}
         {{- $_ := merge $fields.securityContext (pick (.Values.agent.podSecurityContext | default dict) "seLinuxOptions" | deepCopy) }}
-        {{- $pod = toYaml $fields }}
-      {{- end }}
-      {{- $pod | nindent 6 }}
-      {{- if $export.file }}
+        {{- if eq $storage "node" }}
+          {{- $preference := dict "weight" 100 "podAffinityTerm" (include "bulrush.manager.sameNodeAs" "bulrush-record-anchor" | fromYaml) }}
+          {{- $_ = merge $fields (dict "affinity" (dict "podAffinity" (dict "preferredDuringSchedulingIgnoredDuringExecution" (list $preference)))) }}
+        {{- end }}
+        {{- toYaml $fields | nindent 6 }}
+      # The kubelet creates a host path for root. If a chown fails, the manager reports that it cannot write there.
       initContainers:
-        # The kubelet creates the directory for root. If this fails, the manager reports that it cannot export.
-        - name: own-flow-logs
-          image: {{ include "bulrush.image" (list . "bulrush-typha") }}
-          command: [sh, -c, "chown -hR 10001:10001 /var/log/calico/flowlogs || true"]
-          {{- $root := dict "securityContext" (dict "runAsUser" 0 "runAsNonRoot" false) }}
-          {{- merge $root (include "bulrush.containerDefaults" (list . (list "CHOWN" "DAC_OVERRIDE")) | fromYaml) | toYaml | nindent 10 }}
-          resources:
-            {{- toYaml .Values.hooks.resources | nindent 12 }}
-          volumeMounts:
-            - {name: flow-logs, mountPath: /var/log/calico/flowlogs}
+        {{- $user := printf "%d:%d" (int $fields.securityContext.runAsUser) (int $fields.securityContext.runAsGroup) }}
+        {{- $directories := dict }}
+        {{- if eq $storage "node" }}{{ $_ = set $directories "state" "/var/lib/bulrush-manager" }}{{ end }}
+        {{- if $export.file }}{{ $_ = set $directories "flow-logs" "/var/log/calico/flowlogs" }}{{ end }}
+        {{- range $volume, $path := $directories }}
+        {{- include "bulrush.manager.rootContainer" (dict "root" $ "name" (print "own-" $volume) "image" "bulrush-typha"
+          "command" (printf "chown -hR %s %s || true" $user $path) "mount" (printf "{name: %s, mountPath: %s}" $volume $path)) | nindent 8 }}
+        {{- end }}
+      {{- else }}
+      {{- $pod | nindent 6 }}
       {{- end }}
       containers:
         - name: bulrush-manager
@@ -97,6 +99,9 @@ spec:
         {{- if eq $storage "volume" }}
         - name: state
           persistentVolumeClaim: {claimName: bulrush-manager}
+        {{- else if eq $storage "node" }}
+        - name: state
+          {{- include "bulrush.manager.nodeVolume" . | nindent 10 }}
         {{- else if eq $storage "ephemeral" }}
         - name: state
           emptyDir: {sizeLimit: {{ include "bulrush.manager.storageSize" . | quote }}}

@@ -158,7 +158,7 @@ async function whyUnready({ transport, namespace }: Installation, pod: V1Pod | u
     return warning(
       "ManagerVolumePending",
       `The manager waits for the volume of PersistentVolumeClaim ${NAME}: ${reason}`,
-      `Run kubectl -n ${namespace} describe pvc ${NAME}, and repair the provisioner of its StorageClass. If the volume is lost with its node, or to run with manager.storage.type=ephemeral, see ${docsLink("how-to/storage.md#change-the-storage")}`,
+      `Run kubectl -n ${namespace} describe pvc ${NAME}, and repair the provisioner of its StorageClass. If the volume is lost with its node, or to run with manager.storage.type=node, see ${docsLink("how-to/storage.md#change-the-storage")}`,
     );
   const subject = pod === undefined ? `deployment ${NAME}` : `pod ${podName(pod)}`;
   return warning(
