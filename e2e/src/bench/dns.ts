@@ -21,7 +21,7 @@ import {
 import { isInsideLab, labSignal, prepareLab, runInsideLab } from "../harness/lab/enter.ts";
 import { WORK_DIR } from "../harness/lab/guarded-fixture.ts";
 import { corednsBinary } from "../harness/real-cluster/tools.ts";
-import { Connection } from "../scenarios/revocation/connection.ts";
+import { Connection, isBlocked } from "../scenarios/revocation/connection.ts";
 import { FIRST_PORTS, SERVER_PORTS, track } from "./conntrack/track.ts";
 import type { Bench } from "./row.ts";
 
@@ -60,7 +60,7 @@ export const dnsBench: Bench = {
     prepareLab();
     labSignal().addEventListener("abort", () => process.exit(1));
     const print: Print = (row) => printRow({ bench: "dns", ...row });
-    const options = { bundle: labBundle(), env: { FELIX_TERMINATEDENIEDCONNECTIONS: "true" } };
+    const options = { bundle: labBundle() };
     await DnsLab.use(options, async (dns) => {
       await measureLatency(dns, quick ? 1 : 5, print);
       await measureRestore(dns, quick ? 1 : 3, print);
@@ -110,10 +110,7 @@ async function measureLatency(dns: DnsLab, rounds: number, print: Print): Promis
   await report(`revocation with ${TRACKED_FLOWS} flows`, async () => {
     const denied = await connect("tcp");
     await setTimeout(PAUSE_MS);
-    const isEnded = (): boolean => {
-      denied.send("client", 1);
-      return denied.isReset;
-    };
+    const isEnded = (): boolean => isBlocked(dns.node, denied);
     const samples = await lookups.during(async () => {
       await writePolicies(1);
       await waitFor("the denied connection ends", isEnded, { intervalMs: 20 });

@@ -44,10 +44,12 @@ const CHANGES: Readonly<Record<string, readonly Resource[]>> = {
   ],
 };
 
+/** Counts the flows that are not closed. */
 function countFlows(host: NetNamespace): { readonly near: number; readonly far: number } {
   const conntrack = host.run(() => openConntrack());
   const counts = { near: 0, far: 0 };
-  conntrack.forEachFlow(({ original }: ConntrackFlow) => {
+  conntrack.forEachFlow(({ original, tcp }: ConntrackFlow) => {
+    if (tcp?.isClosed === true) return;
     if (original.source === "10.65.1.11") counts.near++;
     else if (original.source === "10.65.2.11") counts.far++;
   });
@@ -72,14 +74,15 @@ async function measure(session: LabSession, changed: readonly Resource[], port: 
   await session.refresh();
   const durationMs = performance.now() - startMs;
   connection.send("client", 1);
-  assert.deepEqual(countFlows(host), { near: TRACKED - DENIED, far: 0 });
+  // The held TCP connection keeps its entry.
+  assert.deepEqual(countFlows(host), { near: TRACKED - DENIED, far: 1 });
   assert.equal(connection.received("server"), 0);
   connection.close();
   return durationMs;
 }
 
 async function main(rounds: number): Promise<void> {
-  const session = await startGuardedSession({ FELIX_TERMINATEDENIEDCONNECTIONS: "true" });
+  const session = await startGuardedSession();
   try {
     const { network } = session.cluster;
     must(network.host("host-a"), "host-a").namespace.run(() =>

@@ -13,7 +13,6 @@ const ENV = {
   ...REPORTS_ENV,
   FELIX_DNSMINIMUMTTL: "2",
   FELIX_DNSALLOWEDINTERNALNETWORKS: WIDENED_NETWORKS.join(),
-  FELIX_TERMINATEDENIEDCONNECTIONS: "true",
 };
 /** The signal that stops the agent after each round of first connections but the last. */
 const RESTARTS = ["SIGKILL", "SIGTERM", "SIGKILL"] as const;

@@ -109,10 +109,10 @@ export async function domainNames(reader: Reader): Promise<void> {
 }
 
 export async function revokeConnections(reader: Reader): Promise<void> {
-  assert.match(await reader.followGuide("enable-revocation"), /STATUS: deployed/);
-  await waitForRollout(reader.cluster);
   await holdConnection(reader.cluster, await reader.webAddress());
   reader.write("policy.yaml", ISOLATE_WEB);
   await reader.followGuide("revoke-connection");
   assert.match(await reader.followGuide("find-terminations"), /"flows":[1-9]/);
+  assert.match(await reader.followGuide("disable-revocation"), /STATUS: deployed/);
+  await waitForRollout(reader.cluster);
 }

@@ -1,6 +1,7 @@
 import { readSync, writeSync } from "node:fs";
-import { must } from "@bulrush/base";
+import { closing, must } from "@bulrush/base";
 import { parseAddress } from "@bulrush/ip";
+import { openNftConnection } from "@bulrush/nftables";
 import { waitFor } from "@bulrush/testkit";
 import type { NetNamespace } from "../../harness/lab/namespace.ts";
 import {
@@ -34,7 +35,7 @@ export class Connection {
   readonly plan: ConnectionPlan;
   readonly #sockets: Readonly<Record<Side, number>>;
   readonly #received: Record<Side, number> = { client: 0, server: 0 };
-  #isReset = false;
+  readonly #resetSides = new Set<Side>();
 
   private constructor(plan: ConnectionPlan, sockets: Readonly<Record<Side, number>>) {
     this.plan = plan;
@@ -69,18 +70,22 @@ export class Connection {
 
   /** True once either end has seen a TCP reset. */
   get isReset(): boolean {
-    return this.#isReset;
+    return this.#resetSides.size > 0;
+  }
+
+  isResetAt(side: Side): boolean {
+    return this.#resetSides.has(side);
   }
 
   /** Sends a round number from 1 to 255. */
   send(from: Side, round: number): void {
-    this.#attempt(() => writeSync(this.#sockets[from], Buffer.of(round)));
+    this.#attempt(from, () => writeSync(this.#sockets[from], Buffer.of(round)));
   }
 
   /** Returns the last round number that has reached `side`, or 0. */
   received(side: Side): number {
     const byte = Buffer.alloc(1);
-    while (this.#attempt(() => readSync(this.#sockets[side], byte)) > 0) this.#received[side] = byte.readUInt8();
+    while (this.#attempt(side, () => readSync(this.#sockets[side], byte)) > 0) this.#received[side] = byte.readUInt8();
     return this.#received[side];
   }
 
@@ -88,14 +93,23 @@ export class Connection {
     for (const fd of Object.values(this.#sockets)) closeSocket(fd, { reset: this.plan.protocol === "tcp" });
   }
 
-  #attempt(transfer: () => number): number {
+  #attempt(side: Side, transfer: () => number): number {
     try {
       return transfer();
     } catch (error) {
       const { code = "" } = error as NodeJS.ErrnoException;
-      if (code === "ECONNRESET" || code === "EPIPE") this.#isReset = true;
+      if (code === "ECONNRESET" || code === "EPIPE") this.#resetSides.add(side);
       else if (!["EAGAIN", "ECONNREFUSED", "EPERM"].includes(code)) throw error;
       return 0;
     }
   }
+}
+
+/** Returns true if the agent of a node blocks the connection's packets. A reset follows only 35 s later. */
+export function isBlocked(node: NetNamespace, { plan }: Connection): boolean {
+  using nft = closing(node.run(() => openNftConnection()));
+  const family = plan.address.includes(":") ? "ip6" : "ip";
+  const elements = nft.setElements(family, "calico-blocklist", "blocked-flows") ?? [];
+  const pattern = new RegExp(`^${plan.protocol} \\. \\S+ \\. ${plan.clientPort} \\. \\S+ \\. ${plan.port}$`);
+  return [...elements].some((element) => pattern.test(element));
 }

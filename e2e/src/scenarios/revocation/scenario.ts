@@ -28,7 +28,10 @@ const NODE_A = ["192.0.2.1", "fd00::1"] as const;
 /** The Service maps each port to the server's port that is this much higher. */
 const SERVICE_PORT_OFFSET = 10_000;
 const FIRST_PORT = 20_000;
-const MAX_CONNECTIONS = 500;
+const MAX_CONNECTIONS = 1000;
+/** The documented times: a TCP connection survives a denial of the first, and a remote pod's change acts within the second. */
+const GRACE_MS = 30_000;
+const REMOTE_CHANGE_MS = 15_000;
 
 function addressesOf(pod: PodName): readonly [string, string] {
   const number = 10 + Object.keys(PODS).indexOf(pod);
@@ -40,11 +43,19 @@ interface Change {
   readonly untrusted?: readonly PodName[];
   /** Pods whose objects are deleted while their sockets stay open. */
   readonly deleted?: readonly PodName[];
+  /** Whether the namespace of all pods has the label that the policy `blocked` denies. */
+  readonly isQuarantined?: boolean;
   readonly blockedNets?: readonly string[];
   readonly extra?: readonly Resource[];
 }
 
-function world({ blockedNets = [], deleted = [], extra = [], untrusted = [] }: Change): Resource[] {
+function world({
+  blockedNets = [],
+  deleted = [],
+  extra = [],
+  isQuarantined = false,
+  untrusted = [],
+}: Change): Resource[] {
   const pods = (Object.keys(PODS) as PodName[]).filter((name) => !deleted.includes(name));
   return [
     ...HOSTS.map((name, i) => ({
@@ -53,7 +64,11 @@ function world({ blockedNets = [], deleted = [], extra = [], untrusted = [] }: C
       metadata: { name },
       status: { addresses: [`192.0.2.${i + 1}`, `fd00::${i + 1}`].map((address) => ({ type: "InternalIP", address })) },
     })),
-    { apiVersion: "v1", kind: "Namespace", metadata: { name: "world" } },
+    {
+      apiVersion: "v1",
+      kind: "Namespace",
+      metadata: { name: "world", labels: { quarantined: String(isQuarantined) } },
+    },
     ...pods.map((name) =>
       runningPod({
         namespace: "world",
@@ -77,14 +92,18 @@ function world({ blockedNets = [], deleted = [], extra = [], untrusted = [] }: C
       order: 1,
       selector: "app == 'server'",
       types: ["Ingress"],
-      ingress: [{ action: "Deny", source: { selector: "has(blocked)" } }],
+      ingress: [
+        { action: "Deny", source: { selector: "has(blocked)" } },
+        { action: "Deny", source: { namespaceSelector: "quarantined == 'true'", selector: "app == 'far'" } },
+      ],
     }),
     ...extra,
   ];
 }
 
-function denyEgress(kind: string, selector: string): Resource {
-  return calico(kind, "deny-egress", { order: 1, selector, types: ["Egress"], egress: [{ action: "Deny" }] });
+function denyAll(kind: string, selector: string, type: "Ingress" | "Egress"): Resource {
+  const direction = type.toLowerCase();
+  return calico(kind, `deny-${direction}`, { order: 1, selector, types: [type], [direction]: [{ action: "Deny" }] });
 }
 
 const GUARDED_NODE = [
@@ -100,20 +119,31 @@ const GUARDED_NODE = [
 interface Step {
   readonly name: string;
   readonly change: Change;
-  /** Matches the names of the connections that must end, such as "far to service tcp/6". All others must survive. */
+  /** Matches the names of the connections that must stop, such as "far to service tcp/6". All others must go on. */
   readonly ends?: RegExp;
-  readonly whileAgentsAreDown?: boolean;
+  /** Set if the change is that of a remote pod, which takes effect within 15 s instead of before `wait` returns. */
+  readonly isRemote?: true;
+  readonly whileAgentsAreDown?: true;
+  /** What happens to the stopped TCP connections. By default, the change is undone at once, and they must survive. */
+  readonly sequel?: "reset" | "undone after the grace period" | "undone while the agents are down";
 }
 
+const ISOLATED_SERVER = denyAll("GlobalNetworkPolicy", "app == 'server'", "Ingress");
+const ISOLATED_NEAR = denyAll("GlobalNetworkPolicy", "app == 'near'", "Egress");
+
 const STEPS: readonly Step[] = [
-  { name: "a staged policy", change: { extra: [denyEgress("StagedGlobalNetworkPolicy", "has(app)")] } },
+  { name: "a staged policy", change: { extra: [denyAll("StagedGlobalNetworkPolicy", "has(app)", "Egress")] } },
+  { name: "a new egress policy", change: { extra: [ISOLATED_NEAR] }, ends: /^near/ },
+  { name: "a local pod's label", change: { untrusted: ["near"] }, ends: /^near to serv/ },
+  { name: "a remote pod's label", change: { untrusted: ["far"] }, ends: /^far to serv/, isRemote: true },
+  // These follow the sweep of the previous step, so they cannot wait for the next one.
   {
-    name: "a new egress policy",
-    change: { extra: [denyEgress("GlobalNetworkPolicy", "app == 'near'")] },
-    ends: /^near/,
+    name: "an address in a network set",
+    change: { blockedNets: [`${addressesOf("far")[0]}/32`] },
+    ends: /^far to serv.*4$/,
   },
-  { name: "a label change", change: { untrusted: ["near", "far"] }, ends: /^(near|far) to serv/ },
-  { name: "a network set change", change: { blockedNets: ["10.65.2.0/24"] }, ends: /^far to serv.*4$/ },
+  { name: "a namespace's label", change: { isQuarantined: true }, ends: /^far to serv/ },
+  { name: "a range in a network set", change: { blockedNets: ["10.65.2.0/24"] }, ends: /^far to serv.*4$/ },
   { name: "a host endpoint", change: { extra: GUARDED_NODE }, ends: /^far to node/ },
   {
     name: "a change while the agents are down",
@@ -121,7 +151,25 @@ const STEPS: readonly Step[] = [
     ends: /^far to serv/,
     whileAgentsAreDown: true,
   },
-  { name: "a peer's deletion", change: { deleted: ["far"] }, ends: /^far/ },
+  {
+    name: "a default deny and a restart",
+    change: { extra: [ISOLATED_SERVER] },
+    ends: /to serv/,
+    sequel: "undone while the agents are down",
+  },
+  {
+    name: "a default deny for 30 s",
+    change: { extra: [ISOLATED_SERVER, ISOLATED_NEAR] },
+    ends: /^near|to serv/,
+    sequel: "undone after the grace period",
+  },
+  {
+    name: "lasting denials",
+    change: { extra: [ISOLATED_NEAR, ...GUARDED_NODE], blockedNets: ["10.65.2.0/24", "fd65:2::/64"] },
+    ends: /^(near|far)/,
+    sequel: "reset",
+  },
+  { name: "a peer's deletion", change: { deleted: ["far"] }, ends: /^far/, isRemote: true, sequel: "reset" },
 ];
 
 class Run {
@@ -129,6 +177,7 @@ class Run {
   #serial = 0;
   ended = 0;
   survived = 0;
+  resumed = 0;
 
   constructor(session: LabSession) {
     this.#session = session;
@@ -148,16 +197,42 @@ class Run {
       this.#host(host).run(() => writeFileSync("/proc/sys/net/netfilter/nf_conntrack_udp_timeout", "600"));
   }
 
-  async step({ change, ends, name, whileAgentsAreDown }: Step): Promise<void> {
-    const { cluster } = this.#session;
-    writeManifest(FILE, world({}));
-    await this.#session.refresh();
+  async step(step: Step): Promise<void> {
+    const { change, ends, isRemote, name, sequel, whileAgentsAreDown } = step;
+    await this.#apply({});
     const connections = await this.#open();
+    const denied = connections.filter(({ plan }) => ends?.test(plan.name) === true);
+    const allowed = connections.filter((connection) => !denied.includes(connection));
+    const deniedTcp = denied.filter(({ plan }) => plan.protocol === "tcp");
     await exchange(connections, [], 1);
-    if (whileAgentsAreDown === true) await Promise.all(HOSTS.map((host) => cluster.agent(host).stop("SIGKILL")));
+
+    const changedAtMs = performance.now();
+    await this.#apply(change, whileAgentsAreDown);
+    if (isRemote) await until(changedAtMs + REMOTE_CHANGE_MS);
+    // Nothing sent from here on may arrive.
+    for (const round of [2, 3, 4]) await exchange(allowed, denied, round);
+    if (sequel === "undone after the grace period") await until(changedAtMs + GRACE_MS);
+    if (sequel === "reset") await awaitResets(deniedTcp, step);
+    for (const connection of denied)
+      for (const side of SIDES)
+        assert.equal(connection.received(side), 1, `After ${name}, ${connection.plan.name} reached the ${side}`);
+
+    if (sequel !== "reset") await this.#apply({}, sequel === "undone while the agents are down");
+    await exchange(sequel === "reset" ? allowed : [...allowed, ...deniedTcp], [], 5);
+    for (const connection of connections) connection.close();
+    this.ended += denied.length;
+    this.survived += allowed.length;
+    if (sequel !== "reset") this.resumed += deniedTcp.length;
+  }
+
+  /** Writes a world, and waits until both agents have acknowledged it. */
+  async #apply(change: Change, whileAgentsAreDown = false): Promise<void> {
+    const { cluster } = this.#session;
+    if (whileAgentsAreDown) await Promise.all(HOSTS.map((host) => cluster.agent(host).stop("SIGKILL")));
     writeManifest(FILE, world(change));
-    if (whileAgentsAreDown === true) for (const host of HOSTS) cluster.startAgent(host);
-    if (change.deleted === undefined) {
+    if (whileAgentsAreDown) for (const host of HOSTS) cluster.startAgent(host);
+    if (Object.keys(change).length === 0) await this.#session.refresh();
+    else if (change.deleted === undefined) {
       const { code, err, out } = await runCli(["wait", "-f", FILE, "--nodes", HOSTS.join(), "--admin", ADMIN_URL]);
       assert.equal(code, 0, `bulrushctl wait failed\n${out}${err}`);
     } else {
@@ -165,25 +240,6 @@ class Run {
       const { resources } = await loadManifests(MANIFESTS);
       await this.#session.waitForSync((await cluster.store.sync(resources.map(({ resource }) => resource))).updates);
     }
-
-    // Nothing sent from here on may arrive, because the agents have acknowledged the change.
-    const denied = connections.filter(({ plan }) => ends?.test(plan.name) === true);
-    const allowed = connections.filter((connection) => !denied.includes(connection));
-    for (const round of [2, 3, 4]) await exchange(allowed, denied, round);
-    for (const connection of denied) {
-      const { plan } = connection;
-      for (const side of SIDES)
-        assert.equal(connection.received(side), 1, `After ${name}, ${plan.name} reached the ${side}`);
-      // No reset reaches a process on the node or a deleted pod.
-      if (plan.protocol === "udp" || (change.deleted !== undefined && plan.name.includes("node"))) continue;
-      await waitFor(`${plan.name} is reset after ${name}`, () => {
-        for (const side of SIDES) connection.received(side);
-        return connection.isReset;
-      });
-    }
-    for (const connection of connections) connection.close();
-    this.ended += denied.length;
-    this.survived += allowed.length;
   }
 
   async #open(): Promise<Connection[]> {
@@ -228,6 +284,24 @@ class Run {
   }
 }
 
+/** Waits for a documented deadline on the clock of `performance.now()`. */
+function until(deadlineMs: number): Promise<unknown> {
+  return waitFor("the deadline has passed", () => performance.now() >= deadlineMs);
+}
+
+/** Waits until TCP's retransmissions have been answered by a reset. */
+async function awaitResets(connections: readonly Connection[], { change, name }: Step): Promise<void> {
+  for (const connection of connections) {
+    // The node's own policy allows these, and no reset reaches a deleted pod.
+    if (change.deleted !== undefined && connection.plan.name.includes("node")) continue;
+    const ends = change.deleted === undefined ? SIDES : (["server"] as const);
+    await waitFor(`${connection.plan.name} is reset after ${name}`, () => {
+      for (const side of SIDES) connection.received(side);
+      return ends.every((side) => connection.isResetAt(side));
+    });
+  }
+}
+
 /**
  * Sends a round on all connections and waits until it has crossed the allowed ones. The server sends first, because
  * its egress is open and its packet could make conntrack track a terminated connection again.
@@ -246,10 +320,11 @@ async function exchange(allowed: readonly Connection[], denied: readonly Connect
 
 export const revocation: Scenario = {
   name: "revocation",
-  summary: "Changes of policy, labels and sets end the TCP and UDP connections that they deny, and no others",
+  summary:
+    "Changes of policy, labels and sets end only the connections that they deny, and TCP survives a denial of 30 s",
   async run({ progress }) {
     writeManifest(FILE, world({}));
-    const agentEnv = { FELIX_TERMINATEDENIEDCONNECTIONS: "true", FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT" };
+    const agentEnv = { FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT" };
     const session = await LabSession.start({ workDir: WORK_DIR, manifestDir: MANIFESTS, agentEnv });
     try {
       await session.refresh();
@@ -257,9 +332,11 @@ export const revocation: Scenario = {
       run.addService();
       for (const step of STEPS) {
         await run.step(step);
-        progress(`${step.name}: ${run.ended} connections ended and ${run.survived} survived so far`);
+        progress(
+          `${step.name}: ${run.ended} connections stopped, ${run.resumed} resumed and ${run.survived} went on so far`,
+        );
       }
-      return { ended: run.ended, survived: run.survived };
+      return { ended: run.ended, resumed: run.resumed, survived: run.survived };
     } finally {
       await session.stop();
     }

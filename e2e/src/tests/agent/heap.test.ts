@@ -75,7 +75,6 @@ labTests(import.meta.filename, () => {
     const agent = cluster.startAgent(LOCAL_NODE, {
       ...snapshotEnv(join(WORK_DIR, "agent")),
       FELIX_PROMETHEUSMETRICSENABLED: "true",
-      FELIX_TERMINATEDENIEDCONNECTIONS: "true",
       FELIX_ENDPOINTSTATUSPATHPREFIX: WORK_DIR,
     });
     const server = { host: FABRIC_ADDRESS, port: SYNC_PORT };

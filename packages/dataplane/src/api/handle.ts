@@ -11,7 +11,7 @@ export interface DataplaneInputs {
   /**
    * Whether the agent may be missing changes of pods (initially false). While it may, the dataplane does not assign a new
    * interface to an endpoint by IP address, because another pod may have reused the address. Revocation does not begin
-   * until the input has been current once.
+   * until the input has been current once, and no held connection is reset while it is stale.
    */
   readonly isStale: boolean;
   /** The addresses that no message may divert (initially none). This is the only input that triggers an apply. */
@@ -32,7 +32,8 @@ export interface DataplaneHandle {
   send(messages: readonly ToDataplane[]): Promise<void>;
   /**
    * Asks the dataplane to call `onApplied(sequence)` once it has applied all earlier messages and, with
-   * `TerminateDeniedConnections`, terminated the connections that they deny. Sequence numbers must not decrease.
+   * `TerminateDeniedConnections`, blocked the connections that they deny. Those of a changed remote pod are blocked
+   * later, unless `PeersRedefined` has been sent. Sequence numbers must not decrease.
    */
   mark(sequence: number): void;
   /** Replaces the given inputs, and keeps the others. Does not start an idle dataplane. */

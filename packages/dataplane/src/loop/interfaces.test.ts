@@ -239,6 +239,9 @@ describe("interfaces, routes and sysctls", () => {
 
     beforeEach(async () => {
       host.routes.setLink(6, "calib");
+      // The fake also records the addresses that revocation only lists.
+      await dataplane.stop();
+      dataplane = host.start({ TerminateDeniedConnections: "false" });
       await host.send(dataplane, ...INITIAL_MESSAGES);
     });
 

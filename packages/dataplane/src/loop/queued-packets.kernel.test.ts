@@ -137,12 +137,13 @@ kernelTests(import.meta.filename, () => {
     // Like the policy table, this rule keeps conntrack in use.
     shell("nft add rule ip test input ct state new");
     const tuple = { source: "10.0.0.1", destination: "10.0.0.2", sourcePort: 1, destinationPort: 2 };
-    const flow: ConntrackFlow = { family: 4, protocol: 6, original: tuple, reply: tuple, status: 0, mark: 0, zone: 0 };
+    const flow: ConntrackFlow = { family: 4, protocol: 17, original: tuple, reply: tuple, status: 0, mark: 0, zone: 0 };
     for (const nowMs of [0, 1000, 120_000]) {
       const blocklist = new FlowBlocklist();
       const now = { monotonicMs: nowMs, unixMs: nowMs };
       blocklist.adopt(nft, now);
-      if (nowMs === 0) blocklist.add([flow], nowMs);
+      if (nowMs === 0) blocklist.add({ flow, delete: () => false }, nowMs);
+      blocklist.expire(nowMs);
       blocklist.write(nft, now);
       assertHeld(`the write at ${nowMs} ms`);
     }

@@ -11,7 +11,7 @@ export class FakeFlows implements FlowAccess {
   readonly deleted: string[] = [];
   /** Snapshot of the routing table at each `flowsOf` call. */
   readonly routesAtDeletion: (readonly string[])[] = [];
-  /** Address for which `flowsOf` fails, or "*" to make `addresses` and `deleteFlowsWhere` fail. */
+  /** Address for which `flowsOf` fails, or "*" to make `addresses` and `entriesWhere` fail. */
   failing: string | undefined;
   readonly #routes: FakeRoutes;
 
@@ -31,23 +31,25 @@ export class FakeFlows implements FlowAccess {
     this.routesAtDeletion.push(this.#routes.listing());
     yield this.tracked
       .filter(({ original, reply }) => wanted.has(original.source) || wanted.has(reply.source))
-      .map((flow) => ({
-        flow,
-        delete: () => this.tracked.length > (this.tracked = this.tracked.filter((other) => other !== flow)).length,
-      }));
+      .map((flow) => this.#entryOf(flow));
   }
 
   forEachFlow(visit: (flow: ConntrackFlow) => void, markMask = 0): void {
     for (const flow of this.tracked) if ((~flow.mark & markMask) === 0) visit(flow);
   }
 
-  deleteFlowsWhere(matches: (flow: ConntrackFlow) => boolean, beforeDelete?: () => void): number {
+  entriesWhere(matches: (flow: ConntrackFlow) => boolean): FlowEntry[] {
     this.dumpCount++;
     if (this.failing === "*") throw new Error("EBUSY");
-    const before = this.tracked.length;
-    const kept = this.tracked.filter((flow) => !matches(flow));
-    beforeDelete?.();
-    this.tracked = kept;
-    return before - this.tracked.length;
+    return this.tracked.filter(matches).map((flow) => this.#entryOf(flow));
+  }
+
+  #entryOf(flow: ConntrackFlow): FlowEntry {
+    const remove = (): boolean => {
+      const isTracked = this.tracked.includes(flow);
+      this.tracked = this.tracked.filter((other) => other !== flow);
+      return isTracked;
+    };
+    return { flow, delete: remove };
   }
 }

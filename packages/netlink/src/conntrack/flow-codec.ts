@@ -16,6 +16,7 @@ export const CTA = {
   PROTOINFO: 4,
   TIMEOUT: 7,
   MARK: 8,
+  ID: 12,
   ZONE: 18,
   MARK_MASK: 21,
   FILTER: 25,

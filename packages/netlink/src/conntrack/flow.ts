@@ -56,12 +56,13 @@ export interface ConntrackConnection {
   flowsOf(addresses: Iterable<string>): Generator<readonly FlowEntry[]>;
   /** Lists the addresses for which {@link flowsOf} finds a flow, in steps like it. An address can be in several parts. */
   addresses(): Generator<ReadonlySet<string>>;
+  /** Returns the entries that satisfy `matches`. They can be deleted for as long as this connection is open. */
+  entriesWhere(matches: (flow: ConntrackFlow) => boolean): FlowEntry[];
   /**
    * Deletes the flows that satisfy `matches`. Returns the number deleted, excluding flows that had already expired.
-   * `beforeDelete` runs after all flows have been matched and before any is deleted. If a deletion fails, the other flows
-   * are still deleted, and then the first error is thrown.
+   * If a deletion fails, the other flows are still deleted, and then the first error is thrown.
    */
-  deleteFlowsWhere(matches: (flow: ConntrackFlow) => boolean, beforeDelete?: () => void): number;
+  deleteFlowsWhere(matches: (flow: ConntrackFlow) => boolean): number;
   /** Closes the socket. The connection must not be used afterward. */
   close(): void;
 }

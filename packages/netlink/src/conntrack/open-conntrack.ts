@@ -133,7 +133,9 @@ export function createConntrack(
     while (attributes.next()) {
       if (attributes.type === CTA.TUPLE_ORIG)
         identity.push([CTA.TUPLE_ORIG | NLA_F_NESTED, attributes.bytes().slice()]);
-      else if (attributes.type === CTA.ZONE) identity.push([CTA.ZONE, attributes.bytes().slice()]);
+      // With the ID, a late deletion spares a newer flow that has the same addresses and ports.
+      else if (attributes.type === CTA.ZONE || attributes.type === CTA.ID)
+        identity.push([attributes.type, attributes.bytes().slice()]);
     }
     const identify = (writer: MessageWriter): void => {
       writeNfgen(writer, kernelFamily(flow.family));
@@ -160,15 +162,15 @@ export function createConntrack(
     }
   }
 
-  function deleteFlowsWhere(matches: (flow: ConntrackFlow) => boolean, beforeDelete?: () => void): number {
+  function entriesWhere(matches: (flow: ConntrackFlow) => boolean): FlowEntry[] {
     // One dump covers both IP families, because each dump walks the hash table that all namespaces share.
-    const entries = dump(dumpRequest(AF_UNSPEC), (flow, message) =>
-      matches(flow) ? entryOf(flow, message) : undefined,
-    );
-    beforeDelete?.();
+    return dump(dumpRequest(AF_UNSPEC), (flow, message) => (matches(flow) ? entryOf(flow, message) : undefined));
+  }
+
+  function deleteFlowsWhere(matches: (flow: ConntrackFlow) => boolean): number {
     let deleted = 0;
     let failure: unknown;
-    for (const entry of entries)
+    for (const entry of entriesWhere(matches))
       try {
         deleted += Number(entry.delete());
       } catch (error) {
@@ -183,6 +185,7 @@ export function createConntrack(
     forEachFlow,
     flowsOf,
     addresses: listAddresses,
+    entriesWhere,
     deleteFlowsWhere,
     close: () => socket.close(),
   };

@@ -17,7 +17,7 @@ const port = (number: number) => ({ first: number, last: number });
  * Opens connections that policy denies while the nftables rules are missing, and checks that restoring the rules
  * terminates them.
  *
- * Each test has its own denied port. A terminated connection stays on the blocklist for a minute, which would reset a
+ * Each test has its own denied port. A terminated connection stays on the blocklist, which would stop a
  * later connection to the same port if the kernel chose the same source port.
  */
 kernelTests(import.meta.filename, () => {
@@ -46,12 +46,23 @@ kernelTests(import.meta.filename, () => {
     conntrack.close();
     return found;
   };
+  /** The destination ports of the flows that can carry data. A blocked connection keeps its entry. */
   const tracked = (): readonly number[] =>
     flows()
+      .filter(({ family, original, protocol }) => {
+        const blocked = dataplane.kernel.nft.setElements(
+          family === 4 ? "ip" : "ip6",
+          "calico-blocklist",
+          "blocked-flows",
+        );
+        const ends = [original.source, original.sourcePort, original.destination, original.destinationPort];
+        return protocol !== 6 || blocked?.has(["tcp", ...ends].join(" . ")) !== true;
+      })
       .map(({ original }) => original.destinationPort ?? 0)
       .sort((a, b) => a - b);
   const start = async (): Promise<void> => {
-    dataplane = startKernelDataplane();
+    // Revocation would end the same flows, and hide a missing recheck.
+    dataplane = startKernelDataplane({ TerminateDeniedConnections: "false" });
     await dataplane.send(...initialMessages());
     await waitFor("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
   };
@@ -78,11 +89,16 @@ kernelTests(import.meta.filename, () => {
     lab.nft("delete table ip calico; delete table ip6 calico;");
     const denied = [await lab.openConnection("ext", A, 81), await lab.openConnection("ext", A6, 81)];
     for (const echo of [...allowed, ...denied]) assert.equal(await echo("one"), "one");
-    assert.deepEqual(tracked(), [80, 81, 81, 82]);
+    assert.deepEqual(
+      flows()
+        .map(({ original }) => original.destinationPort)
+        .sort(),
+      [80, 81, 81, 82],
+    );
     const { sourcePort = 0 } =
       flows().find(({ family, original }) => family === 4 && original.destinationPort === 81)?.original ?? {};
     await start();
-    await waitFor("the denied connections are no longer tracked", () => !tracked().includes(81));
+    await waitFor("the denied connections are blocked", () => !tracked().includes(81));
     // The pod may send any egress traffic, but its next packet must not make conntrack recreate the terminated
     // connection as an outbound one.
     lab.nft(`table ip other { chain p { type filter hook prerouting priority -400; tcp sport 81 counter; }; }`);
@@ -109,7 +125,7 @@ kernelTests(import.meta.filename, () => {
       const denied = await lab.openConnection("ext", A, deniedPort);
       assert.equal(await denied("one"), "one");
       await start();
-      await waitFor("the denied connection is no longer tracked", () => !tracked().includes(deniedPort));
+      await waitFor("the denied connection is blocked", () => !tracked().includes(deniedPort));
       assert.equal(await allowed("two"), "two");
       assert.equal(await denied("two"), "");
     });

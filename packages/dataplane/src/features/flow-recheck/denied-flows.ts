@@ -1,4 +1,4 @@
-import type { ConntrackFlow } from "@bulrush/netlink";
+import type { ConntrackFlow, FlowEntry } from "@bulrush/netlink";
 import type { FlowEvaluator, Uncertain } from "./flow-evaluator.ts";
 import { isIpvsFlow } from "./ipvs-flow.ts";
 
@@ -6,11 +6,13 @@ import { isIpvsFlow } from "./ipvs-flow.ts";
 const TRANSLATED = 0x30;
 /** Conntrack status bit IPS_ASSURED. A connection has it once its handshake is complete. */
 const ASSURED = 4;
+/** Conntrack status bit IPS_OFFLOAD. */
+const OFFLOADED = 0x4000;
 /** IANA protocol numbers. */
 const TCP = 6;
 const SCTP = 132;
 
-/** Result of rechecking a flow. `delete` removes its conntrack entry; `block` also blocks its packets temporarily. */
+/** Result of rechecking a flow. `delete` removes its conntrack entry; `block` stops its packets. */
 export type FlowAction = "keep" | "delete" | "block";
 
 /**
@@ -36,7 +38,27 @@ export function decideAction(flow: ConntrackFlow, evaluator: FlowEvaluator): Flo
   return protocol === TCP ? { verdict: "uncertain", uncertainty: "it is not known which end opened it" } : "delete";
 }
 
+/** Returns true for a TCP connection or an SCTP association. */
+export function isConnection({ protocol }: ConntrackFlow): boolean {
+  return protocol === TCP || protocol === SCTP;
+}
+
 /** Returns true for an established TCP connection or SCTP association. */
-export function isOpenConnection({ protocol, status, tcp }: ConntrackFlow): boolean {
-  return (protocol === TCP || protocol === SCTP) && (status & ASSURED) !== 0 && tcp?.isClosed !== true;
+export function isOpenConnection(flow: ConntrackFlow): boolean {
+  return isConnection(flow) && (flow.status & ASSURED) !== 0 && flow.tcp?.isClosed !== true;
+}
+
+/** Returns true if another program's flowtable forwards the flow's packets past all rules. */
+export function isOffloaded({ status }: ConntrackFlow): boolean {
+  return (status & OFFLOADED) !== 0;
+}
+
+/** Deletes an entry, and returns the error if that fails, so that one entry cannot protect the rest. */
+export function tryDelete(entry: FlowEntry): unknown {
+  try {
+    entry.delete();
+    return undefined;
+  } catch (error) {
+    return error;
+  }
 }

@@ -23,7 +23,7 @@ kernelTests(import.meta.filename, () => {
     for (const [table] of lab.run("nft list tables").matchAll(/^table \w+ calico.*/gm)) lab.nft(`delete ${table}`);
   };
   const start = async (settings: Record<string, string>): Promise<void> => {
-    dataplane = startKernelDataplane({ ...SETTINGS, ...settings });
+    dataplane = startKernelDataplane({ ...SETTINGS, TerminateDeniedConnections: "false", ...settings });
     await dataplane.send(...BASE, cniPod("open", 2, "open"), cniPod("isolated", 3, "isolated"), IN_SYNC);
   };
 
@@ -73,7 +73,7 @@ kernelTests(import.meta.filename, () => {
         for (const name of ["open", "isolated"]) lab.detach(name);
       });
 
-      it("keeps denied connections, but terminates them when a later start finds the rules missing", async () => {
+      it("keeps denied connections without revocation, but terminates them when a later start finds the rules missing", async () => {
         const StateDir = newDirectory();
         await expectDeniedConnections("kept", { StateDir });
         await stopAndDeleteRules();

@@ -19,7 +19,8 @@ export function hasEnforcedPolicy({ config, kernel }: Pick<Host, "config" | "ker
 
 /**
  * Records that this host enforces policy, and returns true for a first install: the host had no such record, and was
- * already running when policy was installed in the cluster. Only such a host has connections that are older than that.
+ * already running when policy was installed in the cluster. Only such a host has connections that are older than that,
+ * and it keeps them if revocation is off.
  *
  * Call it before the first ruleset is written, so that no crash leaves rules without the record. Returns false if no
  * record can be kept, because a later loss of the rules would look like another first install.

@@ -3,6 +3,7 @@ import { beforeEach, describe, it } from "node:test";
 import type { ConntrackFlow } from "@bulrush/netlink";
 import type { Transaction } from "@bulrush/nftables";
 import type { LocalDataplane } from "../../api/handle.ts";
+import { blocklistElements, passingFlows } from "../../testing/blocked-flows.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
 import {
   hostEndpoint,
@@ -17,6 +18,8 @@ import {
 } from "../../testing/messages.ts";
 import { enforcementRecord } from "./first-install.ts";
 
+/** Revocation would end the same flows, and hide a missing recheck. */
+const GAPS_ONLY = { TerminateDeniedConnections: "false" };
 const CALICO = { family: "ip", name: "calico" } as const;
 const A = "10.65.0.2";
 const HOST = "192.168.7.1";
@@ -46,14 +49,14 @@ function flow(from: string, to: string, port: number, fields: Partial<ConntrackF
 describe("flow recheck after an enforcement gap", () => {
   let host: FakeHost;
   let dataplane: LocalDataplane;
-  const remainingPorts = (): number[] => host.flows.tracked.map(({ original }) => original.destinationPort ?? 0);
+  const remainingPorts = (): number[] => passingFlows(host).map(({ original }) => original.destinationPort ?? 0);
 
   beforeEach(async () => {
     host = new FakeHost();
     host.routes.setLink(2, "eth0");
     host.routes.setLink(5, "calia");
     host.routes.putRoute({ destination: "0.0.0.0/0", device: 2, via: "192.168.7.9", metric: 0 });
-    dataplane = host.start();
+    dataplane = host.start(GAPS_ONLY);
     await host.send(dataplane, ...INITIAL_MESSAGES);
     await host.advance(1000);
   });
@@ -85,7 +88,7 @@ describe("flow recheck after an enforcement gap", () => {
     await host.editAndNotify((transaction) => transaction.flushChain(CALICO, "filter-cali-tw-calia"));
     await host.advance(200);
     assert.deepEqual(
-      host.flows.tracked.map(({ reply }) => reply.sourcePort),
+      passingFlows(host).map(({ reply }) => reply.sourcePort),
       [80],
     );
   });
@@ -149,15 +152,12 @@ describe("flow recheck after an enforcement gap", () => {
     // The flow is kept because the pod may have opened it: the first packet that conntrack saw could have been the
     // external server's reply.
     assert.deepEqual(remainingPorts(), [40000]);
-    assert.deepEqual(
-      [...(host.nft.readTable("ip", "calico-blocklist")?.sets.get("blocked-flows")?.elements ?? [])].sort(),
-      [
-        `tcp . ${A} . 82 . ${REMOTE} . 40000`,
-        `tcp . ${REMOTE} . 40000 . ${A} . 82`,
-        `udp . ${A} . 53 . ${REMOTE} . 40001`,
-        `udp . ${REMOTE} . 40001 . ${A} . 53`,
-      ],
-    );
+    assert.deepEqual(blocklistElements(host), [
+      `tcp . ${A} . 82 . ${REMOTE} . 40000`,
+      `tcp . ${REMOTE} . 40000 . ${A} . 82`,
+      `udp . ${A} . 53 . ${REMOTE} . 40001`,
+      `udp . ${REMOTE} . 40001 . ${A} . 53`,
+    ]);
     // With all egress denied, the pod cannot have opened the connection.
     await host.advance(61_000);
     await host.send(dataplane, profile("open", [], []));
@@ -168,8 +168,7 @@ describe("flow recheck after an enforcement gap", () => {
   });
 
   it("unblocks a flow as soon as policy allows it or its pod is removed", async () => {
-    const blocked = (): string[] =>
-      [...(host.nft.readTable("ip", "calico-blocklist")?.sets.get("blocked-flows")?.elements ?? [])].sort();
+    const blocked = (): string[] => blocklistElements(host);
     const elementsFor = (port: number): string[] => [
       `tcp . ${A} . ${port} . ${REMOTE} . ${40000 + port}`,
       `tcp . ${REMOTE} . ${40000 + port} . ${A} . ${port}`,
@@ -197,7 +196,7 @@ describe("flow recheck after an enforcement gap", () => {
     for (const WireguardEnabled of ["false", "true"]) {
       await dataplane.stop();
       host.routes.setLink(6, "wireguard.cali");
-      dataplane = host.start({ WireguardEnabled });
+      dataplane = host.start({ ...GAPS_ONLY, WireguardEnabled });
       await host.send(dataplane, ...guarded, ...INITIAL_MESSAGES);
       await host.advance(1000);
       // Reset the fake conntrack table, because the first iteration deletes both entries.
@@ -242,7 +241,7 @@ describe("flow recheck after an enforcement gap", () => {
       await dataplane.stop();
       host.nft.edit(change);
       host.flows.tracked = [flow(REMOTE, A, 80), flow(REMOTE, A, 81)];
-      dataplane = host.start();
+      dataplane = host.start(GAPS_ONLY);
       await host.send(dataplane, ...INITIAL_MESSAGES);
       await host.advance(1000);
       assert.deepEqual(remainingPorts(), [80]);
@@ -267,16 +266,16 @@ describe("flow recheck after an enforcement gap", () => {
     await dataplane.stop();
     host.flows.failing = undefined;
     assert.equal(host.table()?.chains.has("filter-cali-FORWARD"), true, "the rules are back");
-    dataplane = host.start();
+    dataplane = host.start(GAPS_ONLY);
     await host.send(dataplane, ...INITIAL_MESSAGES);
     await host.advance(1000);
     assert.deepEqual([remainingPorts(), hasMarker()], [[80], false]);
     await dataplane.stop();
-    const { dumpCount } = host.flows;
-    dataplane = host.start();
+    host.flows.tracked.push(flow(REMOTE, A, 82));
+    dataplane = host.start(GAPS_ONLY);
     await host.send(dataplane, ...INITIAL_MESSAGES);
     await host.advance(1000);
-    assert.equal(host.flows.dumpCount, dumpCount, "the recheck runs only once");
+    assert.deepEqual(remainingPorts(), [80, 82], "the recheck runs only once");
   });
 
   it("writes its marker in the repair transaction and removes the marker when done", async () => {
@@ -295,7 +294,7 @@ describe("flow recheck after an enforcement gap", () => {
   });
 
   it("records a first install before its first rules, so that a crash cannot hide a later gap", async () => {
-    const settings = { StateDir: "/state" };
+    const settings = { ...GAPS_ONLY, StateDir: "/state" };
     await dataplane.stop();
     host.nft.edit((transaction) => transaction.deleteTable(CALICO));
     const isRecorded: boolean[] = [];
@@ -314,7 +313,7 @@ describe("flow recheck after an enforcement gap", () => {
     await dataplane.stop();
     host.nft.edit((transaction) => transaction.deleteTable(CALICO));
     host.flows.tracked = [flow(REMOTE, A, 80), flow(REMOTE, A, 81)];
-    await host.send(host.start({ StateDir: "/state" }, { hasJoinedLater: true }), ...INITIAL_MESSAGES);
+    await host.send(host.start({ ...GAPS_ONLY, StateDir: "/state" }, { hasJoinedLater: true }), ...INITIAL_MESSAGES);
     await host.advance(1000);
     assert.deepEqual(remainingPorts(), [80]);
   });
@@ -323,14 +322,14 @@ describe("flow recheck after an enforcement gap", () => {
     await dataplane.stop();
     const { dumpCount } = host.flows;
     host.flows.tracked = [flow(REMOTE, A, 81)];
-    dataplane = host.start();
+    dataplane = host.start(GAPS_ONLY);
     await host.send(dataplane, ...INITIAL_MESSAGES);
     await host.advance(200);
     assert.equal(host.flows.dumpCount, dumpCount);
     await dataplane.stop();
     host.nft.edit((transaction) => transaction.deleteTable(CALICO));
     host.routes.dropRoute({ destination: `${A}/32`, metric: 1024 });
-    dataplane = host.start();
+    dataplane = host.start(GAPS_ONLY);
     await host.send(dataplane, ...INITIAL_MESSAGES);
     await host.advance(1000);
     assert.deepEqual(remainingPorts(), []);

@@ -3,6 +3,7 @@ import { beforeEach, describe, it } from "node:test";
 import type { ConntrackFlow } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
 import type { InspectableDataplane } from "../../api/handle.ts";
+import { blocklistElements, passingFlows } from "../../testing/blocked-flows.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
 import {
   IN_SYNC,
@@ -57,11 +58,11 @@ describe("released addresses", () => {
   let host: FakeHost;
   let dataplane: InspectableDataplane;
   const blockedProtocols = (): string[] => {
-    const elements = host.nft.readTable("ip", "calico-blocklist")?.sets.get("blocked-flows")?.elements ?? [];
-    return [...new Set([...elements].map((element) => element.slice(0, 3)))].sort();
+    return [...new Set(blocklistElements(host).map((element) => element.slice(0, 3)))];
   };
   const start = async (settings = {}): Promise<void> => {
-    dataplane = host.start(settings);
+    // Revocation would end the same flows, and hide a missing sweep.
+    dataplane = host.start({ TerminateDeniedConnections: "false", ...settings });
     await host.send(dataplane, ...INITIAL_MESSAGES);
     await host.advance(1000);
     host.flows.tracked = [TCP, UDP, BYSTANDER];
@@ -122,7 +123,7 @@ describe("released addresses", () => {
 
   it("blocks a connection that policy denies for the next owner, so that the server cannot resume it", async () => {
     await host.send(dataplane, UNFRIEND, released([X], [X]));
-    assert.deepEqual([host.flows.tracked, blockedProtocols()], [[BYSTANDER], ["tcp"]]);
+    assert.deepEqual([passingFlows(host), blockedProtocols()], [[BYSTANDER], ["tcp"]]);
   });
 
   for (const [state, allowed] of [
@@ -136,7 +137,8 @@ describe("released addresses", () => {
       await host.advance(15_000);
       assert.deepEqual(host.flows.tracked, allowed, "A change of the sets alone ends nothing");
       await host.send(dataplane, notice(state, X));
-      assert.deepEqual([host.flows.tracked, blockedProtocols()], [[BYSTANDER], ["tcp"]]);
+      const blocked = state === "owned" ? ["tcp", "udp"] : ["tcp"];
+      assert.deepEqual([passingFlows(host), blockedProtocols()], [[BYSTANDER], blocked]);
     });
 
   it("keeps the allowed connections of a released address that moves to another host before its sweep", async () => {
@@ -169,10 +171,13 @@ describe("released addresses", () => {
   });
 
   it("judges every connection of an address that has more than one batch of them", async () => {
-    host.flows.tracked = Array.from({ length: 2500 }, () => flow("tcp", X));
+    host.flows.tracked = Array.from({ length: 2500 }, (_, i) => ({
+      ...TCP,
+      original: { ...TCP.original, sourcePort: 30_000 + i },
+    }));
     await host.send(dataplane, UNFRIEND, released([X], [X]));
     await host.advance(1000);
-    assert.equal(host.flows.tracked.length, 0);
+    assert.equal(passingFlows(host).length, 0);
   });
 
   it("coalesces releases, until one of the addresses gets a new owner", async () => {
@@ -186,7 +191,7 @@ describe("released addresses", () => {
     assert.deepEqual(host.flows.tracked, [TCP, UDP, BYSTANDER]);
     await host.send(dataplane, UNFRIEND, released([], [X]));
     await host.advance(1000);
-    assert.deepEqual([host.flows.tracked, blockedProtocols()], [[BYSTANDER], ["tcp"]]);
+    assert.deepEqual([passingFlows(host), blockedProtocols()], [[BYSTANDER], ["tcp", "udp"]]);
   });
 
   it("lifts the UDP blocks of a released address", async () => {
@@ -195,6 +200,7 @@ describe("released addresses", () => {
     await host.send(dataplane, UNFRIEND);
     assert.deepEqual(blockedProtocols(), ["tcp", "udp"]);
     await host.send(dataplane, released([X]));
+    await host.advance(500);
     assert.deepEqual(blockedProtocols(), ["tcp"]);
   });
 
@@ -287,7 +293,7 @@ describe("released addresses", () => {
 
     it("deletes the denied flows that an unused address got before the pod was known", async () => {
       host.flows.tracked = [CONNECTION];
-      assert.deepEqual([await startPod("new", []), host.flows.tracked], [false, []]);
+      assert.deepEqual([await startPod("new", []), passingFlows(host)], [false, []]);
     });
 
     for (const [owner, prepare] of Object.entries({

@@ -3,6 +3,7 @@ import { beforeEach, describe, it } from "node:test";
 import type { ConntrackFlow } from "@bulrush/netlink";
 import { LOCAL_NODE_MEMBER, type ToDataplane } from "@bulrush/proto";
 import type { InspectableDataplane } from "../../api/handle.ts";
+import { blocklistElements, passingFlows } from "../../testing/blocked-flows.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
 import {
   hostEndpoint,
@@ -17,7 +18,6 @@ import {
   workload,
 } from "../../testing/messages.ts";
 
-const ENABLED = { TerminateDeniedConnections: "true" };
 const [A, B] = ["10.65.0.2", "10.65.0.3"];
 const [FRIEND, OTHER] = ["192.168.7.2", "192.168.7.3"];
 const P = policyId("np/default/p");
@@ -31,6 +31,10 @@ const INITIAL_MESSAGES = [
   IN_SYNC,
 ] as const;
 const UNFRIEND = ipSetDelta("friends", [], [`${FRIEND}/32`]);
+const BEFRIEND = ipSetDelta("friends", [`${FRIEND}/32`], []);
+const REDEFINED = { msg: "PeersRedefined" } as const;
+const DENY_ALL = policy(P, []);
+const ALLOW_FRIENDS = INITIAL_MESSAGES[1];
 
 function flow(from: string, to: string, sourcePort = 40_000, fields: Partial<ConntrackFlow> = {}): ConntrackFlow {
   return {
@@ -48,9 +52,9 @@ function flow(from: string, to: string, sourcePort = 40_000, fields: Partial<Con
 describe("revocation", () => {
   let host: FakeHost;
   let dataplane: InspectableDataplane;
-  const blocked = (): string[] => [
-    ...(host.nft.readTable("ip", "calico-blocklist")?.sets.get("blocked-flows")?.elements ?? []),
-  ];
+  const blocked = (): string[] => blocklistElements(host);
+  const held = (): string[] => blocklistElements(host, "held-flows");
+  const walks = (): number => host.status?.counters.conntrackScans ?? 0;
   const change = async (...messages: readonly ToDataplane[]): Promise<void> => {
     await host.send(dataplane, ...messages);
     await host.advance(1000);
@@ -62,8 +66,9 @@ describe("revocation", () => {
     host.routes.setLink(5, "calia");
     host.routes.setLink(6, "calib");
     host.routes.putRoute({ destination: "0.0.0.0/0", device: 2, via: "192.168.7.9", metric: 0 });
-    dataplane = host.start(ENABLED);
+    dataplane = host.start();
     await change(...INITIAL_MESSAGES);
+    await host.advance(15_000);
   });
 
   it("reports for ten minutes that it kept a connection with an uncertain verdict", async () => {
@@ -81,7 +86,7 @@ describe("revocation", () => {
       policy(closed, []),
       hostEndpoint("uplink", { name: "eth0", forward_tiers: [tier("default", [closed])] }),
     );
-    assert.deepEqual([host.flows.tracked.length, notices()], [1, ["ConnectionsKept"]]);
+    assert.deepEqual([passingFlows(host).length, notices()], [1, ["ConnectionsKept"]]);
     await host.advance(600_000);
     assert.deepEqual(notices(), []);
   });
@@ -98,7 +103,7 @@ describe("revocation", () => {
     for (const isBgp of [false, true]) {
       await dataplane.stop();
       host.flows.tracked = [...all];
-      dataplane = host.start({ ...ENABLED, ...(isBgp && { NetworkingMode: "BGP" }) });
+      dataplane = host.start({ ...(isBgp && { NetworkingMode: "BGP" }) });
       await change(
         {
           msg: "HostMetadataUpdate",
@@ -117,14 +122,14 @@ describe("revocation", () => {
         },
         ...INITIAL_MESSAGES,
       );
-      assert.deepEqual(host.flows.tracked, isBgp ? kept : all);
+      assert.deepEqual(passingFlows(host), isBgp ? kept : all);
     }
   });
 
   it("does not read conntrack when it is disabled", async () => {
     await dataplane.stop();
     const { dumpCount } = host.flows;
-    dataplane = host.start();
+    dataplane = host.start({ TerminateDeniedConnections: "false" });
     await change(...INITIAL_MESSAGES);
     await change(UNFRIEND, policy(P, []));
     assert.equal(host.flows.dumpCount, dumpCount);
@@ -145,7 +150,7 @@ describe("revocation", () => {
       const kept = [flow(OTHER, A), flow(OTHER, B)];
       host.flows.tracked = [flow(FRIEND, A), ...kept];
       await change(message);
-      assert.deepEqual(host.flows.tracked, kept);
+      assert.deepEqual(passingFlows(host), kept);
     });
 
   for (const [name, message] of [
@@ -156,7 +161,7 @@ describe("revocation", () => {
     it(`terminates a flow that ${name} denies`, async () => {
       host.flows.tracked = [message.msg === "ActiveProfileUpdate" ? flow(A, FRIEND) : flow(FRIEND, A)];
       await change(message);
-      assert.deepEqual(host.flows.tracked, []);
+      assert.deepEqual(passingFlows(host), []);
     });
 
   it("terminates flows to any local address but DNS when a denied nodes peer starts to select this node", async () => {
@@ -165,7 +170,7 @@ describe("revocation", () => {
     host.routes.setLink(7, "docker0");
     host.routes.addAddress(7, `${local}/16`);
     host.routes.putRoute({ destination: `${local}/32`, device: 7, type: "local", table: 255, metric: 0 });
-    dataplane = host.start({ ...ENABLED, DefaultEndpointToHostAction: "ACCEPT" });
+    dataplane = host.start({ DefaultEndpointToHostAction: "ACCEPT" });
     await change(...INITIAL_MESSAGES, ipSet("node:x", "NET"));
     await change(profile("open", [], [rule("deny", { dst_ip_set_ids: ["node:x"] }), rule("allow")]));
     const { original, reply } = flow(A, local);
@@ -173,7 +178,7 @@ describe("revocation", () => {
     const kept = [flow(A, local, 40_000, dns), flow(A, FRIEND)];
     host.flows.tracked = [flow(A, local), ...kept];
     await change(ipSetDelta("node:x", [LOCAL_NODE_MEMBER], []));
-    assert.deepEqual(host.flows.tracked, kept);
+    assert.deepEqual(passingFlows(host), kept);
   });
 
   it("distinguishes flows that differ only in their source port", async () => {
@@ -181,21 +186,21 @@ describe("revocation", () => {
     await change(
       policy(P, [rule("allow", { protocol: { name: "tcp" }, src_ports: [{ first: 40_001, last: 40_001 }] })]),
     );
-    assert.deepEqual(host.flows.tracked, [flow(FRIEND, A, 40_001)]);
+    assert.deepEqual(passingFlows(host), [flow(FRIEND, A, 40_001)]);
   });
 
-  it("shares conntrack reads under churn, and acknowledges each mark after its flows have ended", async () => {
+  it("shares conntrack reads among edits of a network set, and acknowledges each mark after its flows have ended", async () => {
     const peer = (i: number): string => `172.16.0.${i}`;
     const peers = Array.from({ length: 100 }, (_, i) => peer(i));
     await change(ipSetDelta("friends", peers));
     host.flows.tracked = peers.map((address) => flow(address, A));
     const { dumpCount } = host.flows;
     for (const [i, address] of peers.entries()) {
-      await host.send(dataplane, ipSetDelta("friends", [], [address]));
+      await host.send(dataplane, ipSetDelta("friends", [], [address]), REDEFINED);
       dataplane.mark(i);
       await host.advance(50);
       const acknowledged = host.applied.at(-1) ?? -1;
-      assert.ok(host.flows.tracked.length <= peers.length - 1 - acknowledged, `mark ${acknowledged} was early`);
+      assert.ok(passingFlows(host).length <= peers.length - 1 - acknowledged, `mark ${acknowledged} was early`);
       assert.ok(i - acknowledged <= 10, `mark ${acknowledged + 1} is starved`);
     }
     assert.ok(host.flows.dumpCount - dumpCount <= 21);
@@ -204,26 +209,26 @@ describe("revocation", () => {
   it("retries a failed termination and withholds the mark until it succeeds", async () => {
     host.flows.tracked = [flow(FRIEND, A)];
     host.flows.failing = "*";
-    await host.send(dataplane, UNFRIEND);
+    await host.send(dataplane, DENY_ALL);
     dataplane.mark(1);
     await host.advance(10_000);
     assert.deepEqual(host.applied, []);
     host.flows.failing = undefined;
     await host.advance(30_000);
-    assert.deepEqual([host.applied, host.flows.tracked], [[1], []]);
+    assert.deepEqual([host.applied, passingFlows(host)], [[1], []]);
   });
 
   it("terminates flows after a restart, but not on the basis of saved state", async () => {
     await dataplane.stop();
     host.flows.tracked = [flow(FRIEND, A), flow(OTHER, A)];
-    dataplane = host.start(ENABLED);
+    dataplane = host.start();
     dataplane.setInputs?.({ isStale: true });
     await change(...INITIAL_MESSAGES, ipSet("friends", "NET"));
-    assert.equal(host.flows.tracked.length, 2);
+    assert.equal(passingFlows(host).length, 2);
     await change(ipSet("friends", "NET", `${OTHER}/32`));
     dataplane.setInputs?.({ isStale: false });
     await host.advance(1000);
-    assert.deepEqual(host.flows.tracked, [flow(OTHER, A)]);
+    assert.deepEqual(passingFlows(host), [flow(OTHER, A)]);
   });
 
   it("blocks an open TCP connection beyond its first keepalive probe, and does not block a closed one", async () => {
@@ -233,7 +238,7 @@ describe("revocation", () => {
       flow(FRIEND, A, 40_002, { protocol: 17 }),
     ];
     await change(UNFRIEND);
-    assert.deepEqual([host.flows.tracked, blocked().length], [[], 4]);
+    assert.deepEqual([host.flows.tracked, blocked().length], [[flow(FRIEND, A)], 4]);
     const advanceMinutes = async (minutes: number): Promise<void> => {
       for (let i = 0; i < minutes; i++) {
         await host.clock.advance(60_000);
@@ -243,6 +248,135 @@ describe("revocation", () => {
     await advanceMinutes(130);
     assert.deepEqual(blocked().sort(), [`tcp . ${A} . 80 . ${FRIEND} . 40000`, `tcp . ${FRIEND} . 40000 . ${A} . 80`]);
     await advanceMinutes(60);
-    assert.deepEqual(blocked(), []);
+    assert.deepEqual([host.flows.tracked, blocked()], [[], []]);
+  });
+
+  it("holds a denied connection for 30 s with its entry, and lets it go on if policy allows it again", async () => {
+    host.flows.tracked = [flow(FRIEND, A)];
+    await host.send(dataplane, DENY_ALL);
+    await host.advance(30_000);
+    assert.deepEqual([passingFlows(host), held().length], [[], 2]);
+    await change(ALLOW_FRIENDS);
+    assert.deepEqual([passingFlows(host), blocked(), held()], [[flow(FRIEND, A)], [], []]);
+  });
+
+  it("resets a connection that stays denied, although further changes find it again", async () => {
+    host.flows.tracked = [flow(FRIEND, A)];
+    for (let port = 1; port <= 40; port++)
+      await change(policy(P, [rule("allow", { protocol: { name: "tcp" }, dst_ports: [{ first: port, last: port }] })]));
+    assert.deepEqual([blocked().length, held()], [2, []]);
+    await change(ALLOW_FRIENDS);
+    assert.deepEqual([host.flows.tracked, blocked()], [[], []]);
+  });
+
+  it("releases a relabeled peer's connection without waiting for the next sweep", async () => {
+    host.flows.tracked = [flow(FRIEND, A)];
+    await change(UNFRIEND);
+    assert.deepEqual(passingFlows(host), []);
+    await change(BEFRIEND);
+    assert.deepEqual(passingFlows(host), [flow(FRIEND, A)]);
+  });
+
+  it("resets no connection while it may be missing the policy that allows it", async () => {
+    host.flows.tracked = [flow(FRIEND, A)];
+    await change(DENY_ALL);
+    dataplane.setInputs?.({ isStale: true });
+    await host.advance(60_000);
+    assert.equal(held().length, 2);
+    dataplane.setInputs?.({ isStale: false });
+    await host.advance(1000);
+    assert.deepEqual([blocked().length, held()], [2, []]);
+  });
+
+  it("deletes the entry of an offloaded connection at once, because it bypasses the blocklist", async () => {
+    host.flows.tracked = [flow(FRIEND, A, 40_000, { status: 0x4000 })];
+    await change(DENY_ALL);
+    assert.deepEqual([host.flows.tracked, held().length], [[], 2]);
+  });
+
+  it("restores the blocks that were flushed together with the ruleset", async () => {
+    host.flows.tracked = [flow(FRIEND, A)];
+    await change(DENY_ALL);
+    await host.editAndNotify((transaction) => {
+      for (const name of ["calico", "calico-blocklist"]) transaction.deleteTable({ family: "ip", name });
+    });
+    await host.advance(1000);
+    assert.deepEqual([passingFlows(host), held().length], [[], 2]);
+  });
+
+  for (const TerminateDeniedConnections of ["true", "false"])
+    it(`decides the held connections of its previous run (revocation: ${TerminateDeniedConnections})`, async () => {
+      host.flows.tracked = [flow(FRIEND, A), flow(OTHER, A)];
+      await change(DENY_ALL);
+      await dataplane.stop();
+      dataplane = host.start({ TerminateDeniedConnections });
+      dataplane.setInputs?.({ isStale: true });
+      await change(...INITIAL_MESSAGES, DENY_ALL);
+      await host.advance(100_000);
+      assert.deepEqual([passingFlows(host), held().length], [[], 4]);
+      await change(ALLOW_FRIENDS, UNFRIEND);
+      dataplane.setInputs?.({ isStale: false });
+      await host.advance(1000);
+      assert.deepEqual([passingFlows(host), held().length], [[flow(OTHER, A)], 2]);
+      await host.advance(200_000);
+      assert.deepEqual([passingFlows(host), blocked().length, held()], [[flow(OTHER, A)], 2, []]);
+    });
+
+  it("ends a remote pod's flows within 15 s of its change, with at most 10 walks a minute and no late mark", async () => {
+    const peer = (i: number): string => `172.16.0.${i}`;
+    const peers = Array.from({ length: 240 }, (_, i) => peer(i));
+    await change(ipSetDelta("friends", peers));
+    host.flows.tracked = peers.map((address) => flow(address, A));
+    const before = walks();
+    for (const [i, address] of peers.entries()) {
+      await host.send(dataplane, ipSetDelta("friends", [], [address]));
+      dataplane.mark(i);
+      await host.advance(250);
+      assert.equal(host.applied.at(-1), i);
+      assert.ok(passingFlows(host).length <= peers.length - 1 - i + 14 * 4, `a flow outlived change ${i} by 14 s`);
+    }
+    assert.ok(walks() - before <= 10);
+    await host.advance(14_000);
+    assert.deepEqual(passingFlows(host), []);
+  });
+
+  it("ends the flows of a relabeled local pod before its mark, even just after a sweep", async () => {
+    await change(ipSetDelta("friends", [`${B}/32`]), workload("b", { ipv4_nets: [`${B}/32`], profile_ids: ["open"] }));
+    await change(UNFRIEND);
+    host.flows.tracked = [flow(B, A)];
+    await host.send(dataplane, ipSetDelta("friends", [], [`${B}/32`]));
+    assert.deepEqual(passingFlows(host), []);
+  });
+
+  it("does not make a new local pod wait for a walk", async () => {
+    const { dumpCount } = host.flows;
+    const id = policyId("np/default/new");
+    await change(
+      ipSetDelta("friends", ["10.65.0.4/32"]),
+      policy(id, []),
+      workload("c", { ipv4_nets: ["10.65.0.4/32"], tiers: [tier("default", [id])] }),
+    );
+    assert.equal(host.flows.dumpCount, dumpCount);
+  });
+
+  it("reads conntrack in a cluster without policy only for a host endpoint, or when the first policy arrives", async () => {
+    host.flows.tracked = [flow(FRIEND, A)];
+    const { dumpCount } = host.flows;
+    await change({ msg: "UnknownPodsUpdate", areAllowed: true }, DENY_ALL);
+    assert.equal(host.flows.dumpCount, dumpCount);
+    await change(hostEndpoint("uplink", { name: "eth0" }));
+    assert.equal(host.flows.dumpCount, dumpCount + 1);
+    await change({ msg: "HostEndpointRemove", id: "uplink" });
+    await change({ msg: "UnknownPodsUpdate", areAllowed: false });
+    assert.deepEqual([host.flows.dumpCount, passingFlows(host)], [dumpCount + 2, []]);
+  });
+
+  it("sweeps released addresses while it runs on saved state", async () => {
+    await dataplane.stop();
+    host.flows.tracked = [flow(FRIEND, A)];
+    dataplane = host.start();
+    dataplane.setInputs?.({ isStale: true });
+    await change(...INITIAL_MESSAGES, { msg: "AddressesReleased", addresses: [FRIEND], reassigned: [] });
+    assert.deepEqual(host.flows.tracked, []);
   });
 });

@@ -3,6 +3,8 @@ import { execSync } from "node:child_process";
 import { mkdtempSync } from "node:fs";
 import { after, before, beforeEach, type TestContext, test } from "node:test";
 import type { ToDataplane } from "@bulrush/proto";
+import { closing } from "@bulrush/base";
+import { openConntrack } from "@bulrush/netlink";
 import { kernelTests, waitFor } from "@bulrush/testkit";
 import { cleanKernel } from "../../cleanup/clean-kernel.ts";
 import { findHandOverTables, hasPolicyRules } from "../../cleanup/hand-over.ts";
@@ -49,7 +51,9 @@ kernelTests(import.meta.filename, () => {
   const problems = (dataplane: KernelDataplane) => dataplane.status()?.protection.problems ?? assert.fail();
 
   async function start(t: TestContext, settings: Record<string, string> = {}, ...more: ToDataplane[]) {
-    const dataplane = startKernelDataplane({ DefaultEndpointToHostAction: "ACCEPT", ...settings });
+    // Without revocation, a connection's survival shows that a takeover does not count as an enforcement gap.
+    const defaults = { DefaultEndpointToHostAction: "ACCEPT", TerminateDeniedConnections: "false" };
+    const dataplane = startKernelDataplane({ ...defaults, ...settings });
     let stopped: Promise<void> | undefined;
     const stop = (): Promise<void> => (stopped ??= dataplane.stop());
     t.after(stop);
@@ -66,10 +70,12 @@ kernelTests(import.meta.filename, () => {
     sh("sysctl -qw net.ipv4.ip_forward=1");
     await Promise.all(["a", "b", undefined].map((name) => lab.serve(name, 80, 81)));
   });
-  beforeEach(() =>
+  beforeEach(() => {
+    using conntrack = closing(openConntrack());
+    conntrack.deleteFlowsWhere(() => true);
     sh(`nft flush ruleset
-      for ipt in iptables-legacy ip6tables-legacy; do $ipt -P FORWARD ACCEPT; $ipt -F; $ipt -X; done`),
-  );
+      for ipt in iptables-legacy ip6tables-legacy; do $ipt -P FORWARD ACCEPT; $ipt -F; $ipt -X; done`);
+  });
   after(() => lab.close());
 
   for (const family of [4, 6] as const) {
@@ -107,7 +113,7 @@ kernelTests(import.meta.filename, () => {
         ]),
         ["connected", "connected", "timeout", "timeout"],
       );
-      // As with Felix, a change of policy does not end a connection. Only the IPv4 rules show that Felix was enforcing.
+      // Only the IPv4 rules show that Felix was enforcing.
       if (family === 4) assert.equal(await established("hello"), "hello");
     });
 

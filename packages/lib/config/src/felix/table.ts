@@ -227,7 +227,8 @@ const ENFORCEMENT = settings(
     },
     TerminateDeniedConnections: {
       type: bool(),
-      doc: "Terminate the established connections that a change of policy, labels or sets denies. If false, changes affect only new connections, with one exception: an agent whose history of pod addresses is incomplete, as after a long disconnection, terminates every connection that current policy denies.",
+      default: true,
+      doc: "End the established connections that a change of policy, labels or sets denies. If false, a denied connection ends only after rules were missing, or when one of its addresses has recently changed its owner.",
     },
     Ipv6Support: { type: bool(), default: true, doc: "Program IPv6 rules and routes." },
     IPForwarding: {
@@ -393,7 +394,7 @@ const NETWORKING = settings(
     NftablesRefreshInterval: {
       type: felix.secondsOrAuto,
       default: "auto",
-      doc: "Resync interval of nftables. Changes that the kernel reports are repaired at once, so `auto` resyncs hourly, or every 90 s after a failure.",
+      doc: "Resync interval of nftables. Changes that the kernel reports are repaired immediately, with at most 5% of a core, so `auto` resyncs hourly, or every 90 s after a failure.",
     },
     IpsetsRefreshInterval: {
       type: felix.secondsOrAuto,
