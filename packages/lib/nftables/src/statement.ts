@@ -44,7 +44,8 @@ export type CtKey =
   | `original ${"status" | "mark"}`
   | `original ${"ip" | "ip6"} daddr`
   | `reply ${"ip" | "ip6"} saddr`
-  | "original proto-dst";
+  | "original proto-dst"
+  | "reply proto-src";
 
 /** The left-hand side of a match: the packet property to test. */
 export type Operand =

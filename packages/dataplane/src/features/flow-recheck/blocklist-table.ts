@@ -6,6 +6,9 @@
  *                                                           ├─ TCP ───────────> reset
  *                                                           └─ other ─────────> drop
  *
+ * The kernel sends the reset for a bridged pod straight to its port, without undoing NAT. The client of a Service would
+ * ignore it, so the prerouting chain finds that client's packets before they are translated.
+ *
  * The table also persists state across restarts: a rule comment stores the expiry time, and a marker chain records that
  * a flow recheck is pending.
  */
@@ -13,6 +16,7 @@ import type { Family } from "@bulrush/ip";
 import {
   type NftConnection,
   type NftOperation,
+  type Operand,
   type SetShape,
   type Statement,
   type TableRef,
@@ -26,11 +30,14 @@ import {
   address,
   addressKey,
   COUNTER,
+  destinationTranslated,
   equals,
   goto,
   inSet,
   match,
   meta,
+  newFlow,
+  notInSet,
   port,
   verdict,
 } from "../policy/render/statements.ts";
@@ -41,18 +48,19 @@ const BATCH_ELEMENTS = 1000;
 /** Matches the rule comment that stores the blocklist's expiry time, in Unix milliseconds. */
 const EXPIRY_COMMENT = /^until (\d{1,15})$/;
 const IS_TCP = equals(meta("l4proto"), "tcp");
-/** The RST flag is bit 2 of byte 13 of the TCP header (RFC 9293, section 3.1). */
-const IS_RESET = match({ kind: "raw", offset: 13, bytes: 1 }, "==", { kind: "masked", mask: 4, value: 4 });
+/** Byte 13 of the TCP header, in which SYN is 2 and RST is 4 (RFC 9293, section 3.1). */
+const TCP_FLAGS: Operand = { kind: "raw", offset: 13, bytes: 1 };
+const IS_RESET = match(TCP_FLAGS, "==", { kind: "masked", mask: 4, value: 4 });
+const IS_NOT_SYN = match(TCP_FLAGS, "==", { kind: "masked", mask: 2, value: 0 });
 const DROP_CHAINS = [
   dropChain("revoked-connection"),
   dropChain("revoked-connection", "reject", [IS_TCP, COUNTER, { kind: "reject", with: "tcp-reset" }]),
 ];
-const HOOKS = ["forward", "input", "output"] as const;
 const BLOCKED_CHAIN = "blocked";
 /** Name of an empty marker chain. While it exists, established flows still need to be rechecked against policy. */
 const RECHECK_MARKER_CHAIN = "recheck-pending";
-/** Hook priority of the base chains: after DNAT and before policy. */
-const PRIORITY = -5;
+/** The priorities of the base chains. All run before policy, and all but prerouting after DNAT. */
+const PRIORITIES = { prerouting: -105, forward: -5, input: -5, output: -5 } as const;
 
 /** What happens to the packets of one direction of a flow. TCP packets that are `rejected` get a reset. */
 type Treatment = "held" | "rejected";
@@ -199,20 +207,28 @@ export class BlocklistTable {
       transaction.addChain(table, name).flushChain(table, name);
       for (const rule of rules) transaction.addRule(table, name, rule);
     }
-    for (const hook of HOOKS)
+    for (const hook of ["prerouting", "forward", "input", "output"] as const)
       transaction
-        .addChain(table, hook, { type: "filter", hook, priority: PRIORITY, policy: "accept" })
+        .addChain(table, hook, { type: "filter", hook, priority: PRIORITIES[hook], policy: "accept" })
         .flushChain(table, hook);
     if (isEmpty) return transaction;
 
     const block = [isInSet(this.#family, blocked), goto(BLOCKED_CHAIN)];
     // The resets of the chain above pass the output hook. Those for a process on this host then arrive on loopback.
     const isExternal = match(meta("iifname"), "!=", { kind: "value", value: "lo" });
-    return transaction
-      .addRule(table, "forward", { statements: block, comment: `until ${expiresAtMs}` })
-      .addRule(table, "input", { statements: [isExternal, ...block] })
-      .addRule(table, "output", { statements: [IS_TCP, IS_RESET, verdict(ACCEPT)] })
-      .addRule(table, "output", { statements: block });
+    const backend = backendKey(this.#family);
+    const isRejected = [inSet(backend, blocked.name), notInSet(backend, held.name)];
+    const reset = [IS_TCP, destinationTranslated(), ...isRejected, ...dropAs("revoked-connection", "reject")];
+    return (
+      transaction
+        .addRule(table, "prerouting", { statements: reset })
+        // The server's reset has closed the entry. A new connection may use the same port for another backend.
+        .addRule(table, "prerouting", { statements: [IS_TCP, newFlow(), IS_NOT_SYN, ...block] })
+        .addRule(table, "forward", { statements: block, comment: `until ${expiresAtMs}` })
+        .addRule(table, "input", { statements: [isExternal, ...block] })
+        .addRule(table, "output", { statements: [IS_TCP, IS_RESET, verdict(ACCEPT)] })
+        .addRule(table, "output", { statements: block })
+    );
   }
 }
 
@@ -237,4 +253,13 @@ function setsOf(family: Family): { readonly blocked: SetShape; readonly held: Se
 function isInSet(family: Family, { name }: SetShape): Statement {
   const parts = [meta("l4proto"), address("src", family), port("src"), address("dst", family), port("dst")];
   return inSet({ kind: "concat", parts }, name);
+}
+
+/** Returns the key that a client's packet will have after DNAT. */
+function backendKey(family: Family): Operand {
+  const server: Operand[] = [
+    { kind: "ct", key: family === 4 ? "reply ip saddr" : "reply ip6 saddr" },
+    { kind: "ct", key: "reply proto-src" },
+  ];
+  return { kind: "concat", parts: [meta("l4proto"), address("src", family), port("src"), ...server] };
 }

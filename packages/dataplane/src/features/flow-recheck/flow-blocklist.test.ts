@@ -71,6 +71,7 @@ it("FlowBlocklist blocks both directions of a UDP flow, by post-DNAT address, fo
     "forward",
     "input",
     "output",
+    "prerouting",
   ]);
   expireAndWrite(blocklist, nft, clocksAt(MINUTE_MS - 1));
   assert.deepEqual(elements(nft), BOTH_DIRECTIONS);

@@ -145,7 +145,8 @@ export class FlowBlocklist {
     const entries = keepsEntry ? [...others, entry] : others;
 
     const known = previous.find((block) => block.flow !== undefined);
-    const isCovered = known?.stage === "idle" || elements.every((element) => known?.elements.includes(element));
+    const needed = known?.stage === "idle" ? idleElementsOf(flow) : elements;
+    const isCovered = needed.every((element) => known?.elements.includes(element));
     if (known !== undefined && isCovered) known.entries = entries;
     else {
       const isHeld = isConnection(flow) && previous.every(({ stage }) => stage === "held");
@@ -202,8 +203,7 @@ export class FlowBlocklist {
         if (next === undefined) deleteEntries(block);
         this.#remove(block);
         if (next === undefined) continue;
-        // A client will use its port again for an allowed backend of the same Service.
-        const elements = next === "idle" && block.flow ? bothDirectionsOf(block.flow) : block.elements;
+        const elements = next === "idle" && block.flow ? idleElementsOf(block.flow) : block.elements;
         this.#insert({ ...block, elements, stage: next, untilMs: nowMs + STAGE_MS[next] });
       }
   }
@@ -254,9 +254,14 @@ function deleteEntries({ entries }: Block): void {
 function elementsOf(flow: ConntrackFlow): string[] {
   const { original, protocol } = flow;
   const elements = bothDirectionsOf(flow);
-  // IPVS translates the client's packets only after the input hook.
-  if (elements.length > 0 && isIpvsFlow(flow)) elements.push(elementOf(protocol, original));
-  return elements;
+  // IPVS translates the client's packets only after the input hook, and a reset must come from the Service's address.
+  if (elements.length > 0 && (isIpvsFlow(flow) || isConnection(flow))) elements.push(elementOf(protocol, original));
+  return [...new Set(elements)];
+}
+
+/** With IPVS, the Service's element would also stop the next connection from the same port, to an allowed backend. */
+function idleElementsOf(flow: ConntrackFlow): string[] {
+  return isIpvsFlow(flow) ? bothDirectionsOf(flow) : elementsOf(flow);
 }
 
 /** Returns the set elements that match a flow's packets after DNAT and before SNAT. */

@@ -164,6 +164,7 @@ const CTS: Readonly<Record<CtKey, OperandShape>> = {
   "original ip6 daddr": ct({ key: CT_KEY.daddr6, tuple: 0 }, 16, DATATYPE.ipv6_addr, ipv6Address),
   "reply ip saddr": ct({ key: CT_KEY.saddr4, tuple: 1 }, 4, DATATYPE.ipv4_addr, ipv4Address),
   "reply ip6 saddr": ct({ key: CT_KEY.saddr6, tuple: 1 }, 16, DATATYPE.ipv6_addr, ipv6Address),
+  "reply proto-src": ct({ key: CT_KEY.sport, tuple: 1 }, 2, DATATYPE.inet_service, unsignedEncoder("port", 2, "big")),
   "original proto-dst": ct(
     { key: CT_KEY.dport, tuple: 0 },
     2,

@@ -19,6 +19,7 @@ export const CT_KEY = {
   direction: 1,
   status: 2,
   mark: 3,
+  sport: 11,
   dport: 12,
   saddr4: 19,
   daddr4: 20,

@@ -23,9 +23,7 @@ export function formatLiteral(operand: Operand, value: Literal): string {
       return value === 2 ? "ipv4" : value === 10 ? "ipv6" : String(value);
     case "ct":
       if (operand.key === "direction") return value === 0 ? "original" : value === 1 ? "reply" : String(value);
-      return typeof value === "number" && operand.key !== "original proto-dst"
-        ? `0x${value.toString(16)}`
-        : String(value);
+      return typeof value === "number" && !operand.key.includes(" proto-") ? `0x${value.toString(16)}` : String(value);
     case "fib":
       if (operand.result === "oif" || typeof value === "string") return String(value);
       return Object.entries(FIB_TYPES).find(([, number]) => number === value)?.[0] ?? String(value);
