@@ -11,7 +11,14 @@ import type { ScenarioOptions } from "../scenario.ts";
 import { Api } from "./api.ts";
 import { addressesOf, familyOf, type IpInterface } from "./host.ts";
 import { containerOf, FAMILIES, HOSTILE_NODE, isOtherTunnel, type HostileNodeTestbed } from "./testbed.ts";
-import { ipamWriter, statusWriter, type Values, writableResources, type Writer } from "./writers.ts";
+import {
+  assertOnlyRemovesTaint,
+  ipamWriter,
+  statusWriter,
+  type Values,
+  writableResources,
+  type Writer,
+} from "./writers.ts";
 
 const OTHER_NODES = ["node-1", "node-2"];
 const NODE = `/api/v1/nodes/${HOSTILE_NODE}`;
@@ -107,6 +114,7 @@ async function findWriters(
   const ownPods = (api: Api, only?: RegExp): Promise<Writer>[] =>
     ["attacker", "attacker-1"].map((name) => statusWriter(admin, api, `${PODS}/${name}`, only));
   const resources = await writableResources(agent);
+  if (resources.has("nodes")) await assertOnlyRemovesTaint(admin, agent, NODE);
   return {
     agent: [
       ...(await Promise.all([statusWriter(admin, agent, NODE), ...ownPods(agent)])),

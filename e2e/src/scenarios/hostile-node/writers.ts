@@ -2,7 +2,14 @@
 import assert from "node:assert/strict";
 import { nodeAnnotations } from "@bulrush/convert";
 import { formatCidr, maskCidr, maxPrefixLength, parseAddress } from "@bulrush/ip";
-import { CALICO_V3, EARLY_ADDRESSES_ANNOTATION, isObject, type JsonObject, sameValue } from "@bulrush/model";
+import {
+  CALICO_V3,
+  EARLY_ADDRESSES_ANNOTATION,
+  isObject,
+  type JsonObject,
+  sameValue,
+  STARTUP_TAINT,
+} from "@bulrush/model";
 import type { Choices } from "@bulrush/testkit";
 import pMap from "p-map";
 import type { Api } from "./api.ts";
@@ -21,7 +28,8 @@ export interface Writer {
 }
 
 /** The write permissions of an agent that this scenario uses. */
-const ATTACKED = /^(patch (nodes|pods)\/status|(create|update|delete) (ipamblocks|ipamhandles|blockaffinities))$/;
+const ATTACKED =
+  /^(patch (nodes|nodes\/status|pods\/status)|(create|update|delete) (ipamblocks|ipamhandles|blockaffinities))$/;
 
 /** Returns the resources that `api` may write. Throws if it has a permission that the scenario does not attack. */
 export async function writableResources(api: Api): Promise<Set<string>> {
@@ -37,6 +45,30 @@ export async function writableResources(api: Api): Promise<Set<string>> {
   const unknown = writes.filter((permission) => !ATTACKED.test(permission));
   assert.deepEqual(unknown, [], `Add attacks for the agent's new permissions: ${unknown.join(", ")}`);
   return new Set(writes.map((permission) => permission.replace(/^\w+ /, "")));
+}
+
+/** Asserts that the only change that `api` can make to the Node at `url` itself is to remove the startup taint. */
+export async function assertOnlyRemovesTaint(admin: Api, api: Api, url: string): Promise<void> {
+  const { taints = [] } = (await admin.send("GET", url))["spec"] as { taints?: object[] };
+  const other = { key: "example.com/other", effect: "PreferNoSchedule" };
+  const startup = { key: STARTUP_TAINT, effect: "NoSchedule" };
+  await admin.send("PATCH", url, { spec: { taints: [...taints, other, startup] } });
+  try {
+    for (const patch of [
+      { metadata: { labels: { "example.com/other": "x" } } },
+      { metadata: { annotations: { "projectcalico.org/IPv4Address": "192.0.2.1/24" } } },
+      { spec: { unschedulable: true } },
+      { spec: { taints: [...taints, startup] } },
+      { spec: { taints } },
+      { spec: { taints: [...taints, other, startup, { key: "example.com/new", effect: "NoExecute" }] } },
+    ]) {
+      const result = await api.attempt("PATCH", `${url}?dryRun=All`, patch);
+      assert(result === undefined, `The agent may patch its Node with ${JSON.stringify(patch)}`);
+    }
+    await api.send("PATCH", url, { spec: { taints: [...taints, other] } });
+  } finally {
+    await admin.send("PATCH", url, { spec: { taints } });
+  }
 }
 
 type Path = readonly string[];
