@@ -26,6 +26,7 @@ import { policyOnly } from "./policy-only.ts";
 import { randomKernel } from "./random-kernel.ts";
 import { realCluster } from "./real-cluster.ts";
 import { record } from "./record/scenario.ts";
+import { recordOnNode } from "./record-on-node.ts";
 import { release } from "./release/scenario.ts";
 import { revocation } from "./revocation/scenario.ts";
 import { robustness } from "./robustness/scenario.ts";
@@ -72,6 +73,7 @@ export const SCENARIOS: readonly Scenario[] = [
   sharedClusters,
   fleet,
   guides,
+  recordOnNode,
   release,
   distributions,
   conformance,
