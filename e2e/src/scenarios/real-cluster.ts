@@ -38,6 +38,7 @@ import { IS_OLDEST_PLATFORM } from "../harness/real-cluster/tools.ts";
 import { expectKubeletProbes } from "../harness/real-cluster/traffic.ts";
 import { withCluster } from "../harness/real-cluster/with-cluster.ts";
 import { deployWorkloads, isolate } from "../harness/real-cluster/workloads.ts";
+import { addNodes as checkNewNodes } from "./real-cluster-new-node.ts";
 import { rebootAfterRollback, rebootWithLateAgent, rebootWithoutPolicy } from "./real-cluster-reboot.ts";
 import type { Scenario } from "./scenario.ts";
 
@@ -115,6 +116,7 @@ async function fullLifecycle(cluster: Cluster, network: Network): Promise<Record
   if (!isBuiltIn(network)) {
     await rebootWithoutPolicy(cluster);
     await rebootWithLateAgent(cluster);
+    await checkNewNodes(cluster, network);
   }
   await uninstall(cluster, network);
   return { paths, rolloutConnections, rebootConnections };
@@ -129,6 +131,14 @@ interface Stage {
 /** The stages that `--only` selects. Each gets a new cluster without nodes. */
 const STAGES: Readonly<Record<string, Stage>> = {
   "without-manager": { network: "bulrush", run: withoutManager },
+  "new-node": {
+    network: "bridge",
+    async run(cluster, network) {
+      await addNodes(cluster, network, 1);
+      await install(cluster, network);
+      await checkNewNodes(cluster, network);
+    },
+  },
   reboot: {
     network: "bridge",
     async run(cluster, network) {

@@ -21,7 +21,11 @@ import { placeGate, removeGate } from "./gated-copy.ts";
 const MAX_WRITES = 10;
 const WRITE_WINDOW_MS = 60_000;
 
-const NOT_NEEDED: Readiness = { ready: true, detail: "No gate is needed, because the cluster has no policy" };
+const NOT_NEEDED: Readiness = {
+  ready: true,
+  isSteady: true,
+  detail: "No gate is needed, because the cluster has no policy",
+};
 
 interface ChainedGateOptions {
   readonly config: FelixConfig;
@@ -153,7 +157,7 @@ export class ChainedGate {
     const gated = `Gate added to ${original} and open`;
     if (use === "unreachable") return this.#unreachedBehindMultus(gated);
     const state = readinessAfterUse(config, gated, use);
-    return state.ready ? state : this.#inactive(state.detail);
+    return state.ready ? { ...state, isSteady: use === "used" } : this.#inactive(state.detail);
   }
 
   /** Installs or upgrades the executable. Throws only if the node is left without one. */

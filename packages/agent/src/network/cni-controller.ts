@@ -23,6 +23,8 @@ import { detectNodeAddress, tunnelMtu } from "./host-network.ts";
 import { installStandardPlugins } from "./standard-plugins.ts";
 
 const INTERVAL_MS = 5000;
+/** In a steady state, changes wake the controller. Frequent passes would be a large share of an idle agent's CPU time. */
+const STEADY_INTERVAL_MS = 30_000;
 const WAITING_INTERVAL_MS = 1000;
 /** Minimum interval between reconciliation passes when events keep arriving. */
 const MIN_INTERVAL_MS = 100;
@@ -189,6 +191,7 @@ export class CniController implements AgentListener {
       try {
         state = await this.#reconcile();
         if (!state.ready) intervalMs = WAITING_INTERVAL_MS;
+        else if (state.isSteady === true && this.#watcher !== undefined) intervalMs = STEADY_INTERVAL_MS;
       } catch (error) {
         state = notReady(messageOf(error));
       }

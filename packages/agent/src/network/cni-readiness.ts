@@ -7,6 +7,8 @@ export interface Readiness {
   readonly ready: boolean;
   readonly detail: string;
   readonly notice?: NodeProblem;
+  /** Whether the agent waits for nothing but a change of the configuration directory or of policy. */
+  readonly isSteady?: boolean;
 }
 
 export function notReady(detail: string): Readiness {
