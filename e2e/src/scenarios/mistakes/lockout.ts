@@ -27,13 +27,13 @@ const allDirections = (order: number, action: string): object => ({
   egress: [{ action }],
 });
 
-/** Puts the nodes under policy, with only the API server as a failsafe port, and lets policy end open connections. */
+/** Puts the nodes under policy, with only the API server as a failsafe port. */
 async function protectNodes(cluster: Cluster): Promise<void> {
   const apiServer = [{ protocol: "TCP", port: 6443 }];
   const settings = { failsafeInboundHostPorts: [], failsafeOutboundHostPorts: apiServer };
   const allow = [calico("GlobalNetworkPolicy", "allow-all", allDirections(100, "Allow"))];
   const endpoints = cluster.nodes.map(({ name }) => calico("HostEndpoint", name, { node: name, interfaceName: "*" }));
-  await cluster.apply(calico("FelixConfiguration", "default", { ...settings, terminateDeniedConnections: true }));
+  await cluster.apply(calico("FelixConfiguration", "default", settings));
   for (const items of [allow, endpoints]) {
     await cluster.apply(...items);
     await bulrushctl(cluster, "wait -f -", { apiVersion: "v1", kind: "List", items });
