@@ -88,10 +88,11 @@ export function podsOf(objects: readonly KubeObject[]): ReadonlyMap<string, V1Po
   );
 }
 
-/** Returns the container that starts first in the named workload. Throws if the workload does not exist. */
+/** Returns the container that has the workload's name, or else the one that starts first. Throws if the workload does not exist. */
 export function containerOf(objects: readonly KubeObject[], name: string): V1Container {
   const pod = podsOf(objects).get(name);
-  return pod?.initContainers?.[0] ?? pod?.containers[0] ?? assert.fail(`No workload ${name}`);
+  const named = pod?.containers.find((container) => container.name === name);
+  return named ?? pod?.initContainers?.[0] ?? pod?.containers[0] ?? assert.fail(`No workload ${name}`);
 }
 
 /** Returns the container's environment variables that have a literal value. */

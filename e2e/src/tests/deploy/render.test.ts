@@ -98,7 +98,7 @@ for (const [version, helm] of HELM_VERSIONS) {
       const values = "image.repository=example.com:5000/x,imagePullSecrets[0].name=pull";
       const selectors = "typha.nodeSelector.pool=a,agent.nodeSelector.pool=a";
       const pods = podsOf(await render([`--set=${values},${selectors}`, "--set-json=image.tag=20270101"], helm));
-      assert.equal(pods.size, 10);
+      assert.equal(pods.size, 11);
       for (const [name, { imagePullSecrets, nodeSelector, containers, initContainers = [] }] of pods) {
         assert.deepEqual([imagePullSecrets, nodeSelector?.["pool"]], [[{ name: "pull" }], "a"], name);
         for (const { image = "" } of [...initContainers, ...containers])
@@ -188,7 +188,11 @@ for (const [variant, args] of Object.entries(VARIANTS)) {
     test("mounts the agent's volumes in the cleanup pod, except the credentials that Helm has already deleted", () => {
       const pods = podsOf(objects);
       const expected = pods.get("bulrush-agent")?.volumes?.filter(({ name }) => name !== "tls" && name !== "token");
-      assert.deepEqual(pods.get("bulrush-node-cleanup")?.volumes, expected);
+      const record = pods.get("bulrush-manager")?.volumes?.find(({ name }) => name === "state");
+      assert.deepEqual(pods.get("bulrush-node-cleanup")?.volumes, [
+        ...(expected ?? []),
+        { ...record, name: "flow-record" },
+      ]);
     });
   });
 }
@@ -199,9 +203,10 @@ for (const file of VALUES_FILES)
     for (const [name, { securityContext = {}, containers }] of podsOf(objects)) {
       const { seccompProfile, seLinuxOptions, runAsNonRoot } = securityContext;
       const writesHost = ["bulrush-agent", "bulrush-node-cleanup"].includes(name);
+      const hasRecordOnNode = name === "bulrush-manager" && podsOf(objects).has("bulrush-record-anchor");
       assert.deepEqual(
         [seccompProfile?.type, seLinuxOptions?.type, runAsNonRoot],
-        ["RuntimeDefault", ...(writesHost ? ["spc_t", undefined] : [undefined, true])],
+        ["RuntimeDefault", writesHost || hasRecordOnNode ? "spc_t" : undefined, writesHost ? undefined : true],
         name,
       );
       for (const { resources } of containers) assert.ok(resources?.limits?.["memory"], name);
@@ -239,14 +244,15 @@ test("networking.mode=bgp alone provides the network, and grants only the named 
   ]);
 });
 
-test("gives the manager the agent's SELinux type only while it exports to a host path", async () => {
+test("gives the manager the agent's SELinux type only while it writes to a host path", async () => {
   const contextOf = async (...values: string[]) => {
     const pods = new Map(podsOf(await render(["--set=agent.flowLogs=true", ...values])));
     const { seLinuxOptions, runAsNonRoot } = pods.get("bulrush-manager")?.securityContext ?? {};
     return [seLinuxOptions?.type, runAsNonRoot];
   };
-  const toFile = "--set=manager.flowExport.file=true";
-  assert.deepEqual(await contextOf(), [undefined, true]);
+  const toFile = "--set=manager.storage.type=volume,manager.flowExport.file=true";
+  assert.deepEqual(await contextOf("--set=manager.storage.type=volume"), [undefined, true]);
+  assert.deepEqual(await contextOf(), ["spc_t", true]);
   assert.deepEqual(await contextOf(toFile), ["spc_t", true]);
   assert.deepEqual(await contextOf(toFile, "--set=typha.podSecurityContext.seLinuxOptions.type=own_t"), [
     "own_t",
@@ -342,7 +348,8 @@ test("the manager's storage decides its volume, its update strategy and its reso
   const postgresql = "--set=manager.postgresql.secret=db,manager.replicas=2";
   const gitops = `--values=${join(CHART, "values/gitops.yaml")}`;
   for (const [args, source, strategy, dnsPolicy] of [
-    [[], "emptyDir", rolling, "Default"],
+    [[], "hostPath", { type: "Recreate" }, "Default"],
+    [["--set=manager.storage.type=ephemeral"], "emptyDir", rolling, "Default"],
     [[gitops], "persistentVolumeClaim", { type: "Recreate" }, "Default"],
     [[gitops, postgresql], undefined, rolling, "ClusterFirstWithHostNet"],
     [[postgresql, "--set=manager.dnsPolicy=Default"], undefined, rolling, "Default"],
@@ -598,8 +605,28 @@ const requestsOf = (objects: readonly KubeObject[]): string[] =>
 const sizedForNodes = (objects: readonly KubeObject[]): string | undefined =>
   (find(objects, "DaemonSet", "bulrush-agent").metadata as V1ObjectMeta).annotations?.["bulrush.io/sized-for-nodes"];
 
-test("a default install on 5 nodes has 9 pods, which request at most 1528Mi", async () => {
-  const objects = parseObjects(await template(["--set=nodeCount=5", "--no-hooks"]));
+test("without a StorageClass, one idle pod of 16Mi follows the manager, which prefers that pod's node", async () => {
+  const pods = podsOf(await render());
+  const withVolume = podsOf(await render(["--set=manager.storage.type=volume"]));
+  assert.deepEqual(new Set(pods.keys()).difference(withVolume), new Set(["bulrush-record-anchor"]));
+  const beside = (app: string) => ({
+    topologyKey: "kubernetes.io/hostname",
+    labelSelector: { matchLabels: { "k8s-app": app } },
+  });
+  assert.partialDeepStrictEqual(pods.get("bulrush-record-anchor"), {
+    automountServiceAccountToken: false,
+    affinity: { podAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [beside("bulrush-manager")] } },
+    containers: [{ resources: { requests: { memory: "16Mi" } } }],
+  });
+  assert.deepEqual(pods.get("bulrush-manager")?.affinity?.podAffinity, {
+    preferredDuringSchedulingIgnoredDuringExecution: [
+      { weight: 100, podAffinityTerm: beside("bulrush-record-anchor") },
+    ],
+  });
+});
+
+test("a default install on 5 nodes with a StorageClass has 9 pods, which request at most 1528Mi", async () => {
+  const objects = parseObjects(await template(["--set=nodeCount=5,manager.storage.type=volume", "--no-hooks"]));
   const pods = [...podsOf(objects)].flatMap(([name, pod]) => {
     const workload = objects.find((each) => each.metadata.name === name && /^(Deployment|DaemonSet)$/.test(each.kind));
     const unstated = name === "calico-typha" ? 3 : 5;
