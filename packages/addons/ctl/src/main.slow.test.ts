@@ -134,7 +134,7 @@ test("every command ends without any configuration, and leaves nothing that keep
 test("every command has help with examples, and --help overrides invalid options", async () => {
   for (const entry of COMMANDS) {
     const command = await entry.load();
-    assert.equal((await runCli([entry.name, "--help"])).code, 0);
+    assert.equal((await runCli([...(entry.menu === "debug" ? ["debug"] : []), entry.name, "--help"])).code, 0);
     assert.ok(command.examples.length > 0, entry.name);
   }
   const { code, out } = await runCli(["explain", "--nonsense", "--help"]);

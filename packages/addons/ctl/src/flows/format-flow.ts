@@ -1,7 +1,7 @@
 import { formatList, joinHostPort } from "@bulrush/base";
 import { formatTimestamp } from "@bulrush/model";
 import { type Connection, endName, type FlowDecision, type FlowDenial, type RecordedFlow } from "@bulrush/proto/flows";
-import { policyName, ruleLabelIn } from "@bulrush/verdict";
+import { inCurrentNotation, policyName, ruleLabelIn } from "@bulrush/verdict";
 import type { Table } from "../output/table.ts";
 import { ageText } from "./read-record.ts";
 
@@ -145,15 +145,15 @@ function decidingFlows({ latest, sides }: Connection): readonly RecordedFlow[] {
 function policyText(connection: Connection): string {
   if (isFixed(connection)) return "-";
   const changed = stagedChange(connection);
-  if (changed?.staged?.verdict === "deny") return `staged: ${shortCause(changed.staged)}`;
+  if (changed?.staged?.verdict === "deny") return `staged: ${shortCause(changed.staged, changed)}`;
   const deciding = decidingFlows(connection).at(-1) ?? connection.latest;
-  return shortCause(deciding.decision);
+  return shortCause(deciding.decision, deciding);
 }
 
 /** Returns "shop/db ingress[0]", "shop/db, no rule", or "-" if no policy applies. */
-function shortCause(decision: FlowDecision): string {
+function shortCause(decision: FlowDecision, flow: RecordedFlow): string {
   const { verdict, tier, policy, isolatedBy = [] } = decision;
-  const cause = fullCause(decision);
+  const cause = fullCause(decision, flow);
   if (tier === "") return verdict === "allow" && decision.by !== "" ? "-" : cause;
   if (policy !== "") return [withoutKind(policy), ruleLabelIn(cause)].join(" ").trimEnd();
   const selecting = formatList(isolatedBy.map(withoutKind), 1) || `tier ${tier}`;
@@ -164,17 +164,18 @@ function withoutKind(policyId: string): string {
   return policyId.slice(policyId.indexOf("/") + 1);
 }
 
-function fullCause({ by }: FlowDecision): string {
-  return by || "unknown";
+/** A file for `--flows` may have been saved by version 0.2. */
+function fullCause({ by }: FlowDecision, { direction }: RecordedFlow): string {
+  return inCurrentNotation(by, direction) || "unknown";
 }
 
 function details(connection: Connection): string[] {
   const texts = new Set<string>();
   const prefix = isFixed(connection) ? "was denied by " : "";
-  for (const flow of decidingFlows(connection)) texts.add(prefix + fullCause(flow.decision));
+  for (const flow of decidingFlows(connection)) texts.add(prefix + fullCause(flow.decision, flow));
   for (const flow of connection.sides) {
     const { decision, staged } = flow;
-    if (staged && staged.verdict !== decision.verdict) texts.add(`staged: ${fullCause(staged)}`);
+    if (staged && staged.verdict !== decision.verdict) texts.add(`staged: ${fullCause(staged, flow)}`);
   }
   for (const { loggedBy } of connection.flows) {
     if (loggedBy) texts.add(`logged by ${policyName(loggedBy)}`);

@@ -66,11 +66,12 @@ test("every command that takes -f is tested with unusable input", async () => {
 
 for (const [name, { args = [], code = 1 }] of Object.entries(TAKES_FILES))
   test(`${name} fails on input that it cannot use, and changes nothing`, async () => {
+    const parent = COMMANDS.some((entry) => entry.name === name && entry.menu === "debug") ? ["debug"] : [];
     const store = join(root, name);
     mkdirSync(store);
     const env = { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: store };
     const run = (paths: readonly string[]) =>
-      runCli([name, ...args, ...paths.flatMap((path) => ["-f", path])], "", env);
+      runCli([...parent, name, ...args, ...paths.flatMap((path) => ["-f", path])], "", env);
     const stored = (): string[] => readdirSync(store, { recursive: true, encoding: "utf8" }).sort();
     const needsOnlyNames = ["delete", "confirm", "rollback"].includes(name);
     if (needsOnlyNames) assert.equal((await runCli(["apply", "-f", valid], "", env)).code, 0);
