@@ -1,4 +1,5 @@
 /** Translates a query to a condition on the table `flows`. `matchesQuery` applies the same filters to saved flows. */
+import { pushAll } from "@bulrush/base";
 import { type FlowQuery, ROUTINE_DROPS } from "@bulrush/proto/flows";
 import { type RawBuilder, sql } from "kysely";
 import type { NamespaceStarts } from "../naming/namespace-lifetimes.ts";
@@ -26,7 +27,8 @@ export function flowCondition(
 ): Condition {
   const { namespaces, workload, verdict, policy, node } = query;
   const conditions: Condition[] = [sql`flows.last_ms >= ${period.fromMs} AND flows.first_ms < ${period.toMs}`];
-  if (readable) conditions.push(isOneOf(db, "flows.namespace", readable), ...withoutPredecessors(starts));
+  if (readable) conditions.push(isOneOf(db, "flows.namespace", readable));
+  pushAll(conditions, withoutPredecessors(starts));
   if (namespaces) conditions.push(anyOf(SIDES.map((side) => isOneOf(db, `${side}_namespace`, namespaces))));
   if (workload) conditions.push(workloadCondition(workload));
   if (verdict) conditions.push(verdictCondition(verdict, Boolean(policy)));
