@@ -1,17 +1,21 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { must } from "@bulrush/base";
 import type { Resource } from "@bulrush/model";
 import type { FleetView } from "@bulrush/proto/admin";
 import { waitFor } from "@bulrush/testkit";
 import { labBundle } from "../../harness/bundle.ts";
+import { buildCniPlugins } from "../../harness/cni-plugins.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { type Env, Program } from "../../harness/program.ts";
+import { quote } from "../../harness/real-cluster/sandbox.ts";
 import { agentTlsEnv, issueSyncTls, typhaTlsEnv } from "../../harness/tls.ts";
 import { CHART, containerOf, envOf, render } from "../../tests/deploy/chart.ts";
 import type { Host } from "./host.ts";
 import type { NeighborsTestbed } from "./testbed.ts";
 
 const ADMIN = "--admin http://127.0.0.1:9097";
+const CNI_BIN_DIR = "/var/lib/cni/bin";
 
 /** Returns the chart's settings for the agent, without those for its container and for finding Typha and the manager. */
 async function chartSettings(values: string | undefined): Promise<Env> {
@@ -51,9 +55,17 @@ export class Installation {
     });
     await waitUntilReady(router, typha, 9098);
     const connection = { ...agentTlsEnv(tls.client), FELIX_TYPHAADDR: `${router.addresses[0]}:5473` };
+    // The nodes share this machine's /opt.
+    const gate = { FELIX_CNIPLUGINSOURCEDIR: await buildCniPlugins(), FELIX_CNIBINDIR: CNI_BIN_DIR };
+    const confDir = must(settings["FELIX_CNICONFDIR"], "the chart's CNI directory");
     await Promise.all(
-      nodes.map((node) => {
-        const agent = this.#run(node, "bulrush-agent", { ...settings, ...connection, FELIX_FELIXHOSTNAME: node.name });
+      nodes.map(async (node) => {
+        await node.shell(`
+          mkdir -p ${confDir} ${CNI_BIN_DIR}
+          ln -s /usr/lib/cni/* ${CNI_BIN_DIR}
+          echo ${quote(JSON.stringify(this.#testbed.cniConfiguration(node)))} >${confDir}/10-pods.conflist`);
+        const env = { ...settings, ...connection, ...gate, FELIX_FELIXHOSTNAME: node.name };
+        const agent = this.#run(node, "bulrush-agent", env);
         this.#agents.push(agent);
         return waitUntilReady(node, agent, 9099);
       }),

@@ -145,12 +145,18 @@ export class NeighborsTestbed {
     for (const node of nodes) await node.shell(this.server.addresses.map(nodePortScript).join("\n"));
   }
 
+  /** Returns the configuration list of a node's pod network. */
+  cniConfiguration(node: Node): object {
+    const { network = POD_NETWORKS["flannel-like"] } = this.#options;
+    return network.configuration(node);
+  }
+
   /** `number` is the host part of the addresses, which host-local assigns in order. */
   async #addPod(name: string, node: Node, number: number): Promise<Host> {
-    const { network = POD_NETWORKS["flannel-like"], attachIpv6 } = this.#options;
+    const { attachIpv6 } = this.#options;
     const addresses = this.#families(node.podCidrs).map((cidr) => cidr.replace(/0?\/\d+$/, String(number)));
     const pod = { node, host: await node.nest(name, addresses) };
-    const [plugin] = (network.configuration(node) as { plugins: [{ type: string }] }).plugins;
+    const [plugin] = (this.cniConfiguration(node) as { plugins: [{ type: string }] }).plugins;
     const result = await (attachIpv6?.(pod) ?? callPlugin(pod, "eth0", plugin));
     if (name === "server") {
       const portMappings = ["tcp", "udp"].map((protocol) => ({ protocol, hostPort: HOST_PORT, containerPort: PORT }));
