@@ -9,7 +9,7 @@ import {
   type UploadedFlow,
 } from "@bulrush/proto/flows";
 import { testRandom } from "@bulrush/testkit";
-import { DAY_SECS, flow, lines, ms, pod, type RecordRig, resource } from "./record-rig.ts";
+import { createdNamespace, DAY_SECS, flow, lines, ms, pod, type RecordRig } from "./record-rig.ts";
 import { DB, DENY, range, type RecordTest, WEB } from "./record-test.ts";
 
 const HOUR_SECS = 3600;
@@ -280,7 +280,7 @@ export function periodSuite(it: RecordTest): void {
   });
 
   it("time before the record is a gap only in an explicit period, and an agent reveals a lost record", async (start) => {
-    const young = { ...resource("Profile", "kns.young", {}), createdAtMs: ms(0) };
+    const young = createdNamespace("young", 0);
     const rig = await start(0, pod("shop/web-1", "10.0.1.2", { created: -5 }).update, young);
     await rig.at(100).upload("a", []);
     assert.deepEqual(await rig.coverage("shop"), [100, 100]);

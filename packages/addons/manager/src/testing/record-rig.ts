@@ -1,3 +1,5 @@
+import { must } from "@bulrush/base";
+import { convertResources } from "@bulrush/convert";
 import { formatKey, type Key, MIRROR_ANNOTATION, UNCONFIRMED_ADDRESSES_ANNOTATION, type Update } from "@bulrush/model";
 import { type FlowQuery, type FlowRecord, peerName, type UploadedFlow } from "@bulrush/proto/flows";
 import { ManualClock } from "@bulrush/testkit";
@@ -25,6 +27,16 @@ export function update(key: Key, value: unknown): Update {
 export function resource(kind: "Node" | "KubernetesService" | "Profile", id: string, body: object): Update {
   const [name = "", namespace = ""] = id.split("/").reverse();
   return update({ type: "Resource", kind, namespace, name }, { kind, metadata: { namespace, name }, ...body });
+}
+
+/** A Namespace that was created at a second of the test, as the real conversion streams it. */
+export function createdNamespace(name: string, created: number): Update {
+  const metadata = { name, creationTimestamp: new Date(ms(created)).toISOString() };
+  const { updates } = convertResources([{ apiVersion: "v1", kind: "Namespace", metadata }]);
+  return must(
+    updates.find(({ key }) => key.type === "Resource" && key.name === `kns.${name}`),
+    "the namespace's profile",
+  );
 }
 
 interface PodOptions {

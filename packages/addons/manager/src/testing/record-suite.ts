@@ -4,7 +4,7 @@ import type { DatabaseLocation } from "../record/storage/database.ts";
 import { denialSuite } from "./denial-suite.ts";
 import { recreationSuite } from "./recreation-suite.ts";
 import { periodSuite } from "./period-suite.ts";
-import { DAY_SECS, flow, lines, ms, pod, RecordRig, resource } from "./record-rig.ts";
+import { createdNamespace, DAY_SECS, flow, lines, ms, pod, RecordRig, resource } from "./record-rig.ts";
 import { DB, DENY, range, type RecordTest, WEB } from "./record-test.ts";
 import { storageSuite } from "./storage-suite.ts";
 import { ticketSuite } from "./ticket-suite.ts";
@@ -362,10 +362,7 @@ export function recordSuite(create: () => DatabaseLocation | Promise<DatabaseLoc
   });
 
   it("a week without the manager is unobserved in a namespace whose pods and nodes may have left no trace", async (start) => {
-    const namespace = (name: string, day: number) => ({
-      ...resource("Profile", `kns.${name}`, {}),
-      createdAtMs: ms(day * DAY_SECS),
-    });
+    const namespace = (name: string, day: number) => createdNamespace(name, day * DAY_SECS);
     const old = [WEB.update, namespace("shop", -1), namespace("jobs", -1)];
     await (await start(0, ...old)).at(2).upload("a", []);
     const week = 7 * DAY_SECS;

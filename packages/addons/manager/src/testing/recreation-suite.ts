@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import type { Update } from "@bulrush/model";
-import { DAY_SECS, flow, lines, ms, pod, type RecordRig, resource, update } from "./record-rig.ts";
+import { createdNamespace, DAY_SECS, flow, lines, ms, pod, type RecordRig, update } from "./record-rig.ts";
 import { DENY, type RecordTest, type Start, WEB } from "./record-test.ts";
 
 const OUTSIDE = { address: "203.0.113.1" };
@@ -10,15 +9,11 @@ const NEW = pod("preview/app-2", "10.0.1.7", { created: 120, labels: { owner: "s
 const PREVIEW = new Set(["preview"]);
 const POLICY = { type: "Policy", kind: "KubernetesNetworkPolicy", namespace: "preview", name: "closed" } as const;
 
-function namespace(name: string, created: number): Update {
-  return { ...resource("Profile", `kns.${name}`, {}), createdAtMs: ms(created) };
-}
-
-const DELETED = [OLD.deleted, PAYROLL.deleted, update(namespace("preview", 0).key, undefined)];
+const DELETED = [OLD.deleted, PAYROLL.deleted, update(createdNamespace("preview", 0).key, undefined)];
 
 /** Records flows of the namespace `preview`, and deletes it at second 100. All of the test's flows share a bucket. */
 async function deletePreview(start: Start): Promise<RecordRig> {
-  const rig = await start(0, namespace("shop", -DAY_SECS), namespace("preview", 0), WEB.update);
+  const rig = await start(0, createdNamespace("shop", -DAY_SECS), createdNamespace("preview", 0), WEB.update);
   await rig
     .at(1, OLD.update, PAYROLL.update)
     .at(90, update(POLICY, { selector: "all()" }))
@@ -33,7 +28,7 @@ async function deletePreview(start: Start): Promise<RecordRig> {
 
 async function recreatePreview(start: Start): Promise<RecordRig> {
   const rig = await deletePreview(start);
-  await rig.at(110, namespace("preview", 110)).at(120, NEW.update).commit();
+  await rig.at(110, createdNamespace("preview", 110)).at(120, NEW.update).commit();
   return rig;
 }
 

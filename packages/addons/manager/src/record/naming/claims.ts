@@ -105,9 +105,12 @@ function nodeClaims(update: Update, name: string, addresses: readonly string[]):
 }
 
 function namespaceClaim(update: Update, name: string): NamingClaim {
-  const namespaceLabels = namespaceLabelsOf((update.value as ProfileResource).spec?.labelsToApply ?? {});
-  const id = claimId(update, `namespace ${name}`);
-  return { id, kind: "namespace", name, namespace: name, node: "", createdMs: update.createdAtMs, namespaceLabels };
+  const { metadata, spec } = update.value as ProfileResource;
+  const namespaceLabels = namespaceLabelsOf(spec?.labelsToApply ?? {});
+  // Only the kinds that claim addresses have `createdAtMs`.
+  const createdMs = Date.parse(metadata.creationTimestamp ?? "") || undefined;
+  const id = claimId({ path: update.path, ...(createdMs && { createdAtMs: createdMs }) }, `namespace ${name}`);
+  return { id, kind: "namespace", name, namespace: name, node: "", createdMs, namespaceLabels };
 }
 
 function serviceClaim(update: Update, namespace: string, name: string): NamingClaim {
@@ -132,7 +135,11 @@ function serviceClaim(update: Update, namespace: string, name: string): NamingCl
 }
 
 /** Stored leases are found by this text, so it must stay the same across releases. */
-function claimId({ path, createdAtMs }: Update, subject: string, uidHash?: number): string {
+function claimId(
+  { path, createdAtMs }: Pick<Update, "path" | "createdAtMs">,
+  subject: string,
+  uidHash?: number,
+): string {
   return `${path} ${uidHash ?? createdAtMs ?? ""}  ${subject}`;
 }
 
