@@ -1067,6 +1067,12 @@ spec:
                   k8s-app: bulrush-record-anchor
               topologyKey: kubernetes.io/hostname
             weight: 100
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - labelSelector:
+              matchLabels:
+                k8s-app: bulrush-manager
+            topologyKey: kubernetes.io/os
       dnsPolicy: Default
       enableServiceLinks: false
       hostNetwork: true

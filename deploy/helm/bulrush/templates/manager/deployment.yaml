@@ -43,6 +43,9 @@ spec:
         {{- if eq $storage "node" }}
           {{- $preference := dict "weight" 100 "podAffinityTerm" (include "bulrush.manager.sameNodeAs" "bulrush-record-anchor" | fromYaml) }}
           {{- $_ = merge $fields (dict "affinity" (dict "podAffinity" (dict "preferredDuringSchedulingIgnoredDuringExecution" (list $preference)))) }}
+          {{- /* The successor of a deleted pod must wait until that has released its host ports, or it would take another node. */}}
+          {{- $anywhere := dict "topologyKey" "kubernetes.io/os" "labelSelector" (dict "matchLabels" (dict "k8s-app" "bulrush-manager")) }}
+          {{- $_ = set $fields.affinity "podAntiAffinity" (dict "requiredDuringSchedulingIgnoredDuringExecution" (list $anywhere)) }}
         {{- end }}
         {{- toYaml $fields | nindent 6 }}
       # The kubelet creates a host path for root. If a chown fails, the manager reports that it cannot write there.
