@@ -45,7 +45,14 @@ const FOLDER_LAYERS = {
     ["worker"],
   ],
   datastore: [["api"], ["manifest", "syncer"], ["drivers"]],
-  typha: [["cache"], ["server"], ["pipeline"], ["rebalance", "scale"], ["fleet"], ["admin", "webhook"]],
+  typha: [
+    ["cache"],
+    ["server"],
+    ["pipeline"],
+    ["rebalance", "scale"],
+    ["fleet", "startup-taint"],
+    ["admin", "webhook"],
+  ],
 };
 
 /** Code without I/O. `.oxlintrc.json` bans clocks, timers and randomness in the same folders. */
