@@ -79,7 +79,7 @@ data:
             seccompProfile:
               type: RuntimeDefault
           affinity:
-            # The scheduler holds this pod back until the node's agent and BIRD have exited. It never runs next to
+            # The scheduler holds this pod back until the node's agent, BIRD and manager have exited. It never runs next to
             # Calico, whose tables and devices have the same names as Bulrush's.
             podAntiAffinity:
               requiredDuringSchedulingIgnoredDuringExecution:
@@ -87,7 +87,7 @@ data:
                   namespaceSelector: {}
                   labelSelector:
                     matchExpressions:
-                      - {key: k8s-app, operator: In, values: [bulrush-agent, bulrush-bgp, calico-node, canal]}
+                      - {key: k8s-app, operator: In, values: [bulrush-agent, bulrush-bgp, bulrush-manager, calico-node, canal]}
           initContainers:
             - name: cleanup
               command: [bulrush-agent, cleanup]
@@ -149,6 +149,32 @@ data:
                 - {name: cni-results, mountPath: /host/var/lib/cni/results, readOnly: true}
                 - {name: cni-bin, mountPath: "/host/opt"}
                 - {name: tmp, mountPath: /tmp}
+            - name: delete-flow-record
+              image: "bulrush-agent:0.3.0"
+              command: [sh, -c, "find /flow-record -mindepth 1 -delete"]
+              envFrom:
+              - configMapRef:
+                  name: kubernetes-services-endpoint
+                  optional: true
+              imagePullPolicy: IfNotPresent
+              securityContext:
+                allowPrivilegeEscalation: false
+                capabilities:
+                  add:
+                  - CHOWN
+                  - DAC_OVERRIDE
+                  drop:
+                  - ALL
+                readOnlyRootFilesystem: true
+                runAsNonRoot: false
+                runAsUser: 0
+              terminationMessagePolicy: FallbackToLogsOnError
+              resources:
+                requests:
+                  cpu: 50m
+                  memory: 128Mi
+              volumeMounts:
+                - {name: flow-record, mountPath: /flow-record}
           # The pod becomes ready once the node is clean.
           containers:
             - name: done
@@ -190,6 +216,8 @@ data:
               hostPath: {path: "/opt", type: DirectoryOrCreate}
             - name: tmp
               emptyDir: {}
+            - name: flow-record
+              hostPath: {path: /var/lib/bulrush-flow-record, type: DirectoryOrCreate}
 ---
 # Source: bulrush/templates/hooks/cleanup.yaml
 apiVersion: rbac.authorization.k8s.io/v1

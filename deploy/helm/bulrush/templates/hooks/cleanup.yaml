@@ -81,7 +81,7 @@ data:
             nodeAffinity:
               {{- toYaml . | nindent 14 }}
             {{- end }}
-            # The scheduler holds this pod back until the node's agent and BIRD have exited. It never runs next to
+            # The scheduler holds this pod back until the node's agent, BIRD and manager have exited. It never runs next to
             # Calico, whose tables and devices have the same names as Bulrush's.
             podAntiAffinity:
               requiredDuringSchedulingIgnoredDuringExecution:
@@ -89,7 +89,7 @@ data:
                   namespaceSelector: {}
                   labelSelector:
                     matchExpressions:
-                      - {key: k8s-app, operator: In, values: [bulrush-agent, bulrush-bgp, calico-node, canal]}
+                      - {key: k8s-app, operator: In, values: [bulrush-agent, bulrush-bgp, {{ if include "bulrush.manager.enabled" . }}bulrush-manager, {{ end }}calico-node, canal]}
           initContainers:
             - name: cleanup
               command: [bulrush-agent, cleanup]
@@ -106,6 +106,7 @@ data:
                 {{- if include "bulrush.bgp" . }}
                 - {name: run, mountPath: /run/bulrush}
                 {{- end }}
+            {{- include "bulrush.manager.deleteRecord" . | nindent 12 }}
           # The pod becomes ready once the node is clean.
           containers:
             - name: done
@@ -113,6 +114,8 @@ data:
               {{- include "bulrush.agent.container" . | nindent 14 }}
           volumes:
             {{- include "bulrush.agent.volumes" . | nindent 12 }}
+            - name: flow-record
+              {{- include "bulrush.manager.nodeVolume" . | nindent 14 }}
             {{- if include "bulrush.bgp" . }}
             - name: run
               hostPath: {path: /run/bulrush, type: DirectoryOrCreate}
