@@ -10,20 +10,21 @@ import { must } from "@bulrush/base";
 import type { Resource } from "@bulrush/model";
 import { type ConntrackFlow, openConntrack } from "@bulrush/netlink";
 import { type BenchRow, median } from "@bulrush/testkit/bench";
+import { waitFor } from "@bulrush/testkit";
 import { isInsideLab, labSignal, prepareLab, runInsideLab } from "../../harness/lab/enter.ts";
 import { guardedResources, startGuardedSession, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
 import type { NetNamespace } from "../../harness/lab/namespace.ts";
 import type { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { calico } from "../../harness/resources.ts";
-import { Connection } from "../../scenarios/revocation/connection.ts";
+import { Connection, isBlocked } from "../../scenarios/revocation/connection.ts";
 import { SERVER_PORTS, track } from "./track.ts";
 
 const TRACKED = 100_000;
 const DENIED = 1000;
 const LIMIT_MS = 1000;
-/** The agent paces consecutive checks. After this pause, a round measures an isolated change. */
-const PAUSE_MS = 5000;
+/** After this pause, even a change of a remote pod starts a walk at once. */
+const PAUSE_MS = 13_000;
 const SERVER = "10.65.1.10";
 const FILE = join(WORK_DIR, "manifests", "world.json");
 
@@ -72,6 +73,8 @@ async function measure(session: LabSession, changed: readonly Resource[], port: 
   const startMs = performance.now();
   writeManifest(FILE, changed);
   await session.refresh();
+  // The acknowledgment does not wait for the flows of a remote pod.
+  await waitFor("the connection is blocked", () => isBlocked(host, connection), { intervalMs: 10 });
   const durationMs = performance.now() - startMs;
   connection.send("client", 1);
   // The held TCP connection keeps its entry.
