@@ -1,6 +1,6 @@
 /**
  * Measures revocation with Typha and an agent as processes. The clock starts when the manifest is written and stops
- * when Typha has the agent's acknowledgment, which follows the termination.
+ * when Typha has the agent's acknowledgment and the denied connection is blocked.
  */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
