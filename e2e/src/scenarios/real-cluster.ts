@@ -134,6 +134,7 @@ const STAGES: Readonly<Record<string, Stage>> = {
   "new-node": {
     network: "bridge",
     async run(cluster, network) {
+      assert(!isBuiltIn(network), "On Bulrush's own network, new nodes get no taint");
       await addNodes(cluster, network, 1);
       await install(cluster, network);
       await checkNewNodes(cluster, network);

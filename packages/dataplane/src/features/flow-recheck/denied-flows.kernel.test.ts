@@ -92,7 +92,7 @@ kernelTests(import.meta.filename, () => {
     assert.deepEqual(
       flows()
         .map(({ original }) => original.destinationPort)
-        .sort(),
+        .sort((a = 0, b = 0) => a - b),
       [80, 81, 81, 82],
     );
     const { sourcePort = 0 } =
