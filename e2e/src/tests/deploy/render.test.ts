@@ -191,7 +191,7 @@ for (const [variant, args] of Object.entries(VARIANTS)) {
       const record = pods.get("bulrush-manager")?.volumes?.find(({ name }) => name === "state");
       assert.deepEqual(pods.get("bulrush-node-cleanup")?.volumes, [
         ...(expected ?? []),
-        { name: "flow-record", hostPath: must(record?.hostPath, "the record's directory") },
+        { name: "flow-record", hostPath: record?.hostPath ?? assert.fail("The record is not on the node") },
       ]);
     });
   });
