@@ -45,6 +45,8 @@ metadata:
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
     app.kubernetes.io/version: "0.3.0"
+  annotations:
+    argocd.argoproj.io/sync-options: PruneLast=true
 rules:
   - apiGroups: [""]
     resources: [nodes]
@@ -2297,6 +2299,8 @@ metadata:
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
     app.kubernetes.io/version: "0.3.0"
+  annotations:
+    argocd.argoproj.io/sync-options: PruneLast=true
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3279,6 +3283,8 @@ metadata:
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
     app.kubernetes.io/version: "0.3.0"
+  annotations:
+    argocd.argoproj.io/sync-options: PruneLast=true
 spec:
   policyName: bulrush-free-nodes
   validationActions: [Deny]

@@ -1044,7 +1044,7 @@ spec:
     matchLabels:
       k8s-app: bulrush-manager
   strategy:
-    # The database must have one writer. A pod that is still stopping would also keep the next one off its node.
+    # The database must have one writer.
     type: Recreate
   template:
     metadata:
@@ -1057,7 +1057,7 @@ spec:
         cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
     spec:
       serviceAccountName: bulrush-manager
-      terminationGracePeriodSeconds: 30
+      terminationGracePeriodSeconds: 0
       affinity:
         podAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -1067,12 +1067,6 @@ spec:
                   k8s-app: bulrush-record-anchor
               topologyKey: kubernetes.io/hostname
             weight: 100
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-          - labelSelector:
-              matchLabels:
-                k8s-app: bulrush-manager
-            topologyKey: kubernetes.io/os
       dnsPolicy: Default
       enableServiceLinks: false
       hostNetwork: true

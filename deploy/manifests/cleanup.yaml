@@ -79,7 +79,7 @@ data:
             seccompProfile:
               type: RuntimeDefault
           affinity:
-            # The scheduler holds this pod back until the node's agent, BIRD and manager have exited. It never runs next to
+            # The scheduler holds this pod back until the node's agent and BIRD have exited. It never runs next to
             # Calico, whose tables and devices have the same names as Bulrush's.
             podAntiAffinity:
               requiredDuringSchedulingIgnoredDuringExecution:
@@ -87,7 +87,7 @@ data:
                   namespaceSelector: {}
                   labelSelector:
                     matchExpressions:
-                      - {key: k8s-app, operator: In, values: [bulrush-agent, bulrush-bgp, bulrush-manager, calico-node, canal]}
+                      - {key: k8s-app, operator: In, values: [bulrush-agent, bulrush-bgp, calico-node, canal]}
           initContainers:
             - name: cleanup
               command: [bulrush-agent, cleanup]
@@ -151,7 +151,7 @@ data:
                 - {name: tmp, mountPath: /tmp}
             - name: delete-flow-record
               image: "bulrush-agent:0.3.0"
-              command: [sh, -c, "find /flow-record -mindepth 1 -delete"]
+              command: [sh, -c, "node -e 'fetch(`http://localhost:9086`)' 2>/dev/null || find /flow-record -mindepth 1 -delete"]
               envFrom:
               - configMapRef:
                   name: kubernetes-services-endpoint

@@ -11,6 +11,8 @@ metadata:
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
     app.kubernetes.io/version: "0.3.0"
+  annotations:
+    argocd.argoproj.io/sync-options: PruneLast=true
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -51,6 +53,8 @@ metadata:
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: calico-typha
     app.kubernetes.io/version: "0.3.0"
+  annotations:
+    argocd.argoproj.io/sync-options: PruneLast=true
 webhooks:
   # Nodes must be able to join while Typha is down, because Typha may need one of them.
   - name: startup-taint.bulrush.io

@@ -33,6 +33,11 @@ startupTaint.enabled, so that a tainted cluster can still run "bulrushctl status
 {{- toYaml $tolerations }}
 {{- end }}
 
+{{/* Argo CD prunes before it applies, but Typha needs its webhook and role for the write that turns the taint off. */}}
+{{- define "bulrush.startupTaint.pruneLast" -}}
+argocd.argoproj.io/sync-options: PruneLast=true
+{{- end }}
+
 {{/* CEL for the startup taints that Typha added, as `taint`. The value equals ADDED_TAINT_VALUE in packages/lib/model. */}}
 {{- define "bulrush.startupTaint.isOwn" -}}
 taint.key in {{ include "bulrush.startupTaint.keys" . | fromYamlArray | toJson }} && taint.?value.orValue('') == 'added-by-typha'
@@ -104,7 +109,7 @@ Takes a dict: root, name, account, and optionally hook (the Helm events during w
 */}}
 {{- define "bulrush.startupTaint.confinement" -}}
 {{- $objects := include "bulrush.admission.policy" (list .root .name) | splitList "\n---\n" }}
-{{- $annotations := "" }}
+{{- $annotations := print "\n  annotations:\n    " (include "bulrush.startupTaint.pruneLast" .) }}
 {{- with .hook }}
   {{- /* Helm creates these before the role that they confine. */}}
   {{- $hook := set (include "bulrush.hookDependency" . | fromYaml) "helm.sh/hook-weight" "-2" }}

@@ -213,10 +213,8 @@ metadata:
   name: bulrush
   labels:
     {{- include "bulrush.labels" (list . "calico-typha") | nindent 4 }}
-  {{- with $annotations }}
   annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+    {{- merge (include "bulrush.startupTaint.pruneLast" . | fromYaml) $annotations | toYaml | nindent 4 }}
 webhooks:
   # Nodes must be able to join while Typha is down, because Typha may need one of them.
   - name: startup-taint.bulrush.io
@@ -267,6 +265,10 @@ metadata:
   name: {{ $role }}
   labels:
     {{- include "bulrush.labels" (list $ "bulrush-admission") | nindent 4 }}
+  {{- if eq $role "bulrush-free-nodes" }}
+  annotations:
+    {{- include "bulrush.startupTaint.pruneLast" $ | nindent 4 }}
+  {{- end }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole

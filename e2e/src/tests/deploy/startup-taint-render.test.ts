@@ -79,3 +79,11 @@ test("only webhook.failClosed=false admits a cluster-scoped policy that Typha ha
     assert.equal(names.includes("require-validation.bulrush.io"), isRequired, values);
   }
 });
+
+test("Argo CD prunes what Typha needs to free the Nodes only after it has applied the rest", async () => {
+  const objects = await render([]);
+  const needed = objects.filter(({ metadata }) => metadata.name === "bulrush-free-nodes");
+  assert.equal(needed.length, 4);
+  for (const { kind, metadata } of [...needed, find(objects, "MutatingWebhookConfiguration", "bulrush")])
+    assert.equal(metadata.annotations?.["argocd.argoproj.io/sync-options"], "PruneLast=true", kind);
+});

@@ -11,6 +11,8 @@ metadata:
   name: bulrush-free-nodes
   labels:
     {{- include "bulrush.labels" (list . "bulrush-admission") | nindent 4 }}
+  annotations:
+    {{- include "bulrush.startupTaint.pruneLast" . | nindent 4 }}
 rules:
   - apiGroups: [""]
     resources: [nodes]

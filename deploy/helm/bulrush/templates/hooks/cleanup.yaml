@@ -81,7 +81,7 @@ data:
             nodeAffinity:
               {{- toYaml . | nindent 14 }}
             {{- end }}
-            # The scheduler holds this pod back until the node's agent, BIRD and manager have exited. It never runs next to
+            # The scheduler holds this pod back until the node's agent and BIRD have exited. It never runs next to
             # Calico, whose tables and devices have the same names as Bulrush's.
             podAntiAffinity:
               requiredDuringSchedulingIgnoredDuringExecution:
@@ -89,7 +89,7 @@ data:
                   namespaceSelector: {}
                   labelSelector:
                     matchExpressions:
-                      - {key: k8s-app, operator: In, values: [bulrush-agent, bulrush-bgp, {{ if include "bulrush.manager.enabled" . }}bulrush-manager, {{ end }}calico-node, canal]}
+                      - {key: k8s-app, operator: In, values: [bulrush-agent, bulrush-bgp, calico-node, canal]}
           initContainers:
             - name: cleanup
               command: [bulrush-agent, cleanup]

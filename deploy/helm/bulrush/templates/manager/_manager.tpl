@@ -48,10 +48,14 @@ labelSelector:
     - {{ .mount }}
 {{- end }}
 
-{{/* The init container with which the uninstall deletes a record from a node. It needs the volume flow-record. */}}
+{{/*
+The init container with which the uninstall deletes a record from a node. It needs the volume flow-record. An operator can
+also clean one node of a running installation, so the record stays if a manager answers on that node.
+*/}}
 {{- define "bulrush.manager.deleteRecord" -}}
+{{- $findManager := "node -e 'fetch(`http://localhost:9086`)' 2>/dev/null" -}}
 {{ include "bulrush.manager.rootContainer" (dict "root" . "name" "delete-flow-record" "image" "bulrush-agent"
-  "command" "find /flow-record -mindepth 1 -delete" "mount" "{name: flow-record, mountPath: /flow-record}") }}
+  "command" (print $findManager " || find /flow-record -mindepth 1 -delete") "mount" "{name: flow-record, mountPath: /flow-record}") }}
 {{- end }}
 
 {{/* The options of "bulrushctl initialize" for the claim, as a YAML list. Arguments: root, "create" or "update". */}}

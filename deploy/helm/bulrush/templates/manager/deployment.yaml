@@ -19,7 +19,7 @@ spec:
       k8s-app: bulrush-manager
   strategy:
     {{- if has $storage (list "volume" "node") }}
-    # The database must have one writer. A pod that is still stopping would also keep the next one off its node.
+    # The database must have one writer.
     type: Recreate
     {{- else }}
     type: RollingUpdate
@@ -34,7 +34,11 @@ spec:
         {{- merge dict ($manager.podAnnotations | default dict) (dict "cluster-autoscaler.kubernetes.io/safe-to-evict" "true") | toYaml | nindent 8 }}
     spec:
       serviceAccountName: bulrush-manager
-      terminationGracePeriodSeconds: 30
+      {{- /*
+      A stopping pod would hold its host ports, and send its successor to another node and a new record. Without a grace
+      period, the API server removes it at once, and the kubelet still gives the process 2 s.
+      */}}
+      terminationGracePeriodSeconds: {{ eq $storage "node" | ternary 0 30 }}
       {{- $pod := include "bulrush.helperPod" (list . list) | replace "dnsPolicy: Default" (print "dnsPolicy: " $dnsPolicy) }}
       {{- if or $export.file (eq $storage "node") }}
         {{- /* Only the agent's SELinux type may write to a host path. */}}
@@ -43,9 +47,6 @@ spec:
         {{- if eq $storage "node" }}
           {{- $preference := dict "weight" 100 "podAffinityTerm" (include "bulrush.manager.sameNodeAs" "bulrush-record-anchor" | fromYaml) }}
           {{- $_ = merge $fields (dict "affinity" (dict "podAffinity" (dict "preferredDuringSchedulingIgnoredDuringExecution" (list $preference)))) }}
-          {{- /* The successor of a deleted pod must wait until that has released its host ports, or it would take another node. */}}
-          {{- $anywhere := dict "topologyKey" "kubernetes.io/os" "labelSelector" (dict "matchLabels" (dict "k8s-app" "bulrush-manager")) }}
-          {{- $_ = set $fields.affinity "podAntiAffinity" (dict "requiredDuringSchedulingIgnoredDuringExecution" (list $anywhere)) }}
         {{- end }}
         {{- toYaml $fields | nindent 6 }}
       # The kubelet creates a host path for root. If a chown fails, the manager reports that it cannot write there.

@@ -27,9 +27,13 @@ interface Patch {
   readonly body: object;
 }
 
-/** Removes Bulrush's annotation or condition from every policy. Resolves with the failures, and never rejects for one. */
+/**
+ * Removes Bulrush's annotation or condition from every policy. Resolves with the failures, and never rejects for one.
+ * Does nothing while Bulrush is installed, as when an operator cleans one node.
+ */
 export async function removePolicyStatus(io: CommandIo): Promise<string[]> {
   const transport = await openKube(kubernetesSettings(io));
+  if (await isInstalled(transport)) return [];
   const failures: string[] = [];
   const note = (error: unknown): void => {
     // The kind is not installed, or the policy has just been deleted.
@@ -49,6 +53,15 @@ export async function removePolicyStatus(io: CommandIo): Promise<string[]> {
   }
   if (removed > 0) await io.out.write(`Removed the status of ${removed} ${removed === 1 ? "policy" : "policies"}\n`);
   return failures;
+}
+
+/** Every user may read Typha's ClusterRoleBinding, until the uninstall deletes both it and that right. */
+function isInstalled(transport: KubeTransport): Promise<boolean> {
+  const path = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/bulrush-typha";
+  return transport.fetch({ op: "Get ClusterRoleBinding bulrush-typha", path }).then(
+    () => true,
+    () => false,
+  );
 }
 
 async function listPatches(transport: KubeTransport, apiVersion: string, plural: string): Promise<Patch[]> {
