@@ -126,6 +126,8 @@ kernelTests(import.meta.filename, () => {
     void test("stays down without a policy, also with a frame that a guard has counted", async () => {
       const down = workload("attacker", { ipv4_nets: ["10.65.0.3/32"], ipv6_nets: ["fd65::3/128"], state: "inactive" });
       await dataplane.send(cniPod("victim", 4, "open"), down, NO_POLICY);
+      // That released the packets that the unknown pod sent in the previous tests, which were held until now.
+      lab.run("ip netns exec victim nft reset counter netdev test large");
       assert.deepEqual(delivered("attacker", attacks(3)), []);
       await dataplane.send(FIRST_POLICY, ...pods);
     });
