@@ -5,7 +5,7 @@ import { DomainNames } from "../features/domain-names/domain-names.ts";
 import { EndpointStatuses } from "../features/endpoint-status/endpoint-statuses.ts";
 import { HostCheck } from "../features/endpoint-status/host-check.ts";
 import { FlowLog } from "../features/flow-log/flow-log.ts";
-import { blocklistDrops } from "../features/flow-recheck/blocklist-table.ts";
+import { blocklistDrops, blocklistTable } from "../features/flow-recheck/blocklist-table.ts";
 import { recordFirstInstall } from "../features/flow-recheck/first-install.ts";
 import { FlowRecheck } from "../features/flow-recheck/flow-recheck.ts";
 import { ReleasedAddresses } from "../features/flow-recheck/released-addresses.ts";
@@ -81,15 +81,20 @@ export function createReconcilers(
   const { config, endpoints, interfaces } = host;
   const families = enabledFamilies(config);
 
-  const policy: PolicyReconciler = new PolicyReconciler(host, {
-    onGap: () => recheck.noteEnforcementGap(),
-    hasOtherEnforcer: () => hasFelixIptablesRules(host.kernel),
-    recordFirstInstall: () => recordFirstInstall(host),
-  });
+  const policy: PolicyReconciler = new PolicyReconciler(
+    host,
+    {
+      onGap: () => recheck.noteEnforcementGap(),
+      hasOtherEnforcer: () => hasFelixIptablesRules(host.kernel),
+      recordFirstInstall: () => recordFirstInstall(host),
+    },
+    families.map(blocklistTable),
+  );
   const domainNames = new DomainNames(host, policy);
   const recheck = new FlowRecheck(host, policy.managers, discovery.isInputStale, (flow, patterns) =>
     domainNames.isResolved(flow, patterns),
   );
+  policy.onExternalChange.add(() => recheck.restoreBlocks());
   const released = new ReleasedAddresses(host, recheck);
   const pods = new PodAttachments(host, discovery, policy, released);
   const drops = new DropWatch(host, policy.managers, [

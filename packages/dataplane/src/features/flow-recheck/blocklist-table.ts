@@ -102,7 +102,7 @@ export class BlocklistTable {
   /** Returns the operations that create the marker chain. The caller runs them. */
   markRecheckDue(): readonly NftOperation[] {
     this.#isRecheckDue = true;
-    const table = tableOf(this.#family);
+    const table = blocklistTable(this.#family);
     return new Transaction().addTable(table).addChain(table, RECHECK_MARKER_CHAIN).operations;
   }
 
@@ -114,7 +114,7 @@ export class BlocklistTable {
 
   /** Reads the table of a previous run. The caller must {@link set} each of its elements. Throws an NftError. */
   adopt(nft: NftConnection): AdoptedTable | undefined {
-    const table = nft.readTable(tableOf(this.#family).family, TABLE_NAME);
+    const table = nft.readTable(blocklistTable(this.#family).family, TABLE_NAME);
     if (table === undefined) return undefined;
     const { blocked, held } = setsOf(this.#family);
     this.#isRecheckDue ||= table.chains.has(RECHECK_MARKER_CHAIN);
@@ -164,7 +164,7 @@ export class BlocklistTable {
 
   /** Returns the transaction that brings `elements` up to date, and records its effect. */
   #updateSets(elements: readonly string[]): Transaction {
-    const table = tableOf(this.#family);
+    const table = blocklistTable(this.#family);
     const { blocked, held } = setsOf(this.#family);
     const transaction = new Transaction();
     const update = (shape: SetShape, written: Set<string>, isMember: (element: string) => boolean): void => {
@@ -184,7 +184,7 @@ export class BlocklistTable {
    * always keeps the base chains, because deleting one makes the kernel drop all queued packets, such as DNS replies.
    */
   #renderTable(isInPlace: boolean, expiresAtMs: number): Transaction {
-    const table = tableOf(this.#family);
+    const table = blocklistTable(this.#family);
     const isEmpty = this.#desired.size === 0;
     const transaction = new Transaction().addTable(table);
     // In place, the table is also reactivated, in case another program has made it dormant.
@@ -234,10 +234,10 @@ export class BlocklistTable {
 
 /** Returns the chains that count the packets of blocked flows, each with its table. */
 export function blocklistDrops(family: Family): [TableRef, DropChain][] {
-  return DROP_CHAINS.map((chain) => [tableOf(family), chain]);
+  return DROP_CHAINS.map((chain) => [blocklistTable(family), chain]);
 }
 
-function tableOf(family: Family): TableRef {
+export function blocklistTable(family: Family): TableRef {
   return { family: family === 4 ? "ip" : "ip6", name: TABLE_NAME };
 }
 

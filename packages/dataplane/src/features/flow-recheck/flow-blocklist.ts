@@ -95,8 +95,13 @@ export class FlowBlocklist {
    */
   markRecheckDue(): readonly NftOperation[] {
     // Whatever removed the rules may have removed this table too.
-    for (const table of Object.values(this.#tables)) table.refill();
+    this.refill();
     return this.#tables[4].markRecheckDue();
+  }
+
+  /** Makes the next {@link write} add every block again. */
+  refill(): void {
+    for (const table of Object.values(this.#tables)) table.refill();
   }
 
   /** Records that established flows have been rechecked against policy. */

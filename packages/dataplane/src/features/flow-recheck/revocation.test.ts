@@ -294,15 +294,16 @@ describe("revocation", () => {
     assert.deepEqual([host.flows.tracked, held().length], [[], 2]);
   });
 
-  it("restores the blocks that were flushed together with the ruleset", async () => {
-    host.flows.tracked = [flow(FRIEND, A)];
-    await change(DENY_ALL);
-    await host.editAndNotify((transaction) => {
-      for (const name of ["calico", "calico-blocklist"]) transaction.deleteTable({ family: "ip", name });
+  for (const names of [["calico-blocklist"], ["calico", "calico-blocklist"]])
+    it(`restores the blocks after another process has deleted ${names.join(" and ")}`, async () => {
+      host.flows.tracked = [flow(FRIEND, A)];
+      await change(DENY_ALL);
+      await host.editAndNotify((transaction) => {
+        for (const name of names) transaction.deleteTable({ family: "ip", name });
+      });
+      await host.advance(1000);
+      assert.deepEqual([passingFlows(host), held().length], [[], 2]);
     });
-    await host.advance(1000);
-    assert.deepEqual([passingFlows(host), held().length], [[], 2]);
-  });
 
   for (const TerminateDeniedConnections of ["true", "false"])
     it(`decides the held connections of its previous run (revocation: ${TerminateDeniedConnections})`, async () => {

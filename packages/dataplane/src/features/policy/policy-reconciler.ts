@@ -1,4 +1,5 @@
 import { messageOf } from "@bulrush/base";
+import type { TableRef } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import type { DriftItem } from "../../api/drift-report.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
@@ -20,6 +21,8 @@ export class PolicyReconciler implements Reconciler {
   readonly onRendered: Listeners<void> = new Listeners();
   /** Emits when the domain name set must be filled. See {@link ProgrammerOptions.onDomainSetWritable}. */
   readonly onDomainSetWritable: Listeners<void> = new Listeners();
+  /** Emits when another process may have changed a table of the ruleset, or one of `otherTables`. */
+  readonly onExternalChange: Listeners<void> = new Listeners();
   readonly #watch: DriftWatch;
   #failedObjects: ReadonlySet<string> = new Set();
   /** The monotonic time at which the last read-back was requested. */
@@ -28,6 +31,7 @@ export class PolicyReconciler implements Reconciler {
   constructor(
     host: Host,
     gaps: Required<Pick<ProgrammerOptions, "onGap" | "hasOtherEnforcer" | "recordFirstInstall">>,
+    otherTables: readonly TableRef[] = [],
   ) {
     this.#host = host;
     this.#resyncedAtMs = host.clock.monotonicMs();
@@ -35,9 +39,10 @@ export class PolicyReconciler implements Reconciler {
     const tables = this.managers.allTables.filter(({ family }) => !host.config.missingFeatures.has(family));
     this.#watch = new DriftWatch({
       ...host,
-      tables: new Set(tables.map(({ family, name }) => `${family} ${name}`)),
+      tables: new Set([...tables, ...otherTables].map(({ family, name }) => `${family} ${name}`)),
       onDue: () => {
         this.queueResync();
+        this.onExternalChange.notify();
         host.requestApply();
       },
     });
