@@ -36,7 +36,7 @@ async function replaceManager(cluster: Cluster): Promise<number> {
   const helm = (...args: string[]): Promise<string> => cluster.controlPlane.run(["helm", ...args, NAMESPACE, "--wait"]);
   const chart = join(REPOSITORY, "deploy/helm/bulrush");
   // As a new image would, this replaces the anchor together with the manager.
-  const both = "--set=typha.podSecurityContext.supplementalGroups={7}";
+  const both = "--set=typha.tolerations[0].key=example.com/unused,typha.tolerations[0].operator=Exists";
   const replacements = {
     "a deleted pod": () => cluster.kubectl("delete", "pods", NAMESPACE, "--selector=k8s-app=bulrush-manager"),
     "an upgrade": () => helm("upgrade", "bulrush", chart, "--reset-then-reuse-values", both),
