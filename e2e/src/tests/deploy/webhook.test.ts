@@ -24,7 +24,8 @@ import { runHook } from "./run-hook.ts";
 import { CHART, dataOf, DEPLOY, find, MIGRATION, parseObjects, podsOf, render } from "./chart.ts";
 
 const REGISTRATION = "ValidatingWebhookConfiguration";
-const DENIED = /admission webhook "validate.bulrush.io" denied the request/;
+/** The API server sends a cluster-scoped policy to both of Typha's webhooks, and reports the first refusal. */
+const DENIED = /admission webhook "(validate|require-validation).bulrush.io" denied the request/;
 const BUDGET = { BULRUSH_BUDGET: "addresses=1000" };
 const EDGE_CASES: readonly unknown[] = [null, "", [], {}, true, 0, 70_000, "(((", "10.0.0.1/8", [null], { a: 1 }];
 
