@@ -65,7 +65,10 @@ for (const [args, isAdded, writers] of [
 
 test("cert-manager injects its CA into the webhook that adds the taint", async () => {
   const { metadata } = find(await render(["--set=certs.from=cert-manager"]), "MutatingWebhookConfiguration", "bulrush");
-  assert.deepEqual(metadata["annotations"], { "cert-manager.io/inject-ca-from": "kube-system/typha-webhook-certs" });
+  assert.deepEqual(metadata["annotations"], {
+    "argocd.argoproj.io/sync-options": "PruneLast=true",
+    "cert-manager.io/inject-ca-from": "kube-system/typha-webhook-certs",
+  });
 });
 
 test("only webhook.failClosed=false admits a cluster-scoped policy that Typha has not validated", async () => {
