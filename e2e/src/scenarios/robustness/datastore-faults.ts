@@ -135,7 +135,7 @@ export const DATASTORE_FAULTS: readonly Fault[] = [
           datastore.put(resource).then(() => true),
         );
       await run.change(["policy", "grant", "set", "label"]);
-      // A connection that was opened while a pod had no policy stays open, so keep replacing the connections.
+      // A connection that was opened while a pod had no policy is ended only later, so keep replacing the connections.
       const timer = setInterval(() => run.probes.reconnect(nodes), 1000);
       await run.converge(RESTORE_MS).finally(() => clearInterval(timer));
     },
