@@ -88,5 +88,5 @@ test("Argo CD prunes what Typha needs to free the Nodes only after it has applie
   const needed = objects.filter(({ metadata }) => metadata.name === "bulrush-free-nodes");
   assert.equal(needed.length, 4);
   for (const { kind, metadata } of [...needed, find(objects, "MutatingWebhookConfiguration", "bulrush")])
-    assert.equal(metadata.annotations?.["argocd.argoproj.io/sync-options"], "PruneLast=true", kind);
+    assert.partialDeepStrictEqual(metadata.annotations, { "argocd.argoproj.io/sync-options": "PruneLast=true" }, kind);
 });
