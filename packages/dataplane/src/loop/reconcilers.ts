@@ -91,7 +91,7 @@ export function createReconcilers(
     families.map(blocklistTable),
   );
   const domainNames = new DomainNames(host, policy);
-  const recheck = new FlowRecheck(host, policy.managers, discovery.isInputStale, (flow, patterns) =>
+  const recheck = new FlowRecheck(host, policy, discovery.isInputStale, (flow, patterns) =>
     domainNames.isResolved(flow, patterns),
   );
   policy.onExternalChange.add(() => recheck.restoreBlocks());

@@ -142,7 +142,7 @@ export class BlocklistTable {
   }
 
   /** Writes the changes. `expiresAtMs` is the Unix time at which the last element expires. Throws an NftError. */
-  write(nft: NftConnection, expiresAtMs: () => number): void {
+  write(nft: Pick<NftConnection, "run">, expiresAtMs: () => number): void {
     if (!this.#isDirty) return;
     const isInPlace = this.#isInPlace;
     // If the write throws, the next one recreates the table.

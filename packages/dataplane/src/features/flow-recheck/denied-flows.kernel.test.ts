@@ -130,6 +130,18 @@ kernelTests(import.meta.filename, () => {
       assert.equal(await denied("two"), "");
     });
 
+  it("restores a deleted blocklist, and does not take that write for another external change", async () => {
+    const reads = (): number => dataplane.status()?.counters.nftReads ?? 0;
+    const isRestored = (): boolean => lab.run("nft list ruleset ip").includes("set blocked-flows");
+    lab.nft("delete table ip calico-blocklist");
+    await waitFor("the blocklist is restored", isRestored);
+    await dataplane.send(profile("open", [], [rule("allow")]));
+    const before = [dataplane.kernel.nft.generation(), reads()];
+    // This takes longer than the pause between two repairs.
+    assert.equal(await lab.connect("ext", A, 85), "timeout");
+    assert.deepEqual([dataplane.kernel.nft.generation(), reads()], before);
+  });
+
   it("a running dataplane reactivates a dormant table and repairs its chains", async () => {
     lab.nft(`table ip calico { flags dormant; }
       delete chain ip calico filter-INPUT; flush chain ip calico filter-FORWARD;`);

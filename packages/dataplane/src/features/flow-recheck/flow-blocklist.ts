@@ -214,7 +214,7 @@ export class FlowBlocklist {
   }
 
   /** Writes the changes to the kernel. Throws an NftError. */
-  write(nft: NftConnection, now: ClockReading): void {
+  write(nft: Pick<NftConnection, "run">, now: ClockReading): void {
     const expiresAtMs = (): number => {
       let lastMs = now.monotonicMs;
       for (const { stage, untilMs } of this.#byElement.values())
