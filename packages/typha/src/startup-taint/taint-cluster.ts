@@ -11,7 +11,7 @@ const TIMEOUT_MS = 10_000;
  */
 const SWITCH = { account: "bulrush-typha", label: "bulrush.io/startup-taint" } as const;
 
-/** What Typha reads and writes for the startup taint. Every method rejects if a request fails. */
+/** The API requests that Typha makes for the startup taint. Every method rejects if a request fails. */
 export interface TaintCluster {
   /** Returns false once the release has turned the taint off, or if Typha lacks the role with which it frees Nodes. */
   isTurnedOn(): Promise<boolean>;

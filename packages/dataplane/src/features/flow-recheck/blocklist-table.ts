@@ -65,7 +65,7 @@ const PRIORITIES = { prerouting: -105, forward: -5, input: -5, output: -5 } as c
 /** What happens to the packets of one direction of a flow. TCP packets that are `rejected` get a reset. */
 type Treatment = "held" | "rejected";
 
-/** What a previous run left in the table. */
+/** The elements and the expiry time of a previous run. */
 interface AdoptedTable {
   readonly elements: ReadonlyMap<string, Treatment>;
   /** Unix time in milliseconds. */

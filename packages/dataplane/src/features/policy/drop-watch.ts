@@ -182,7 +182,7 @@ function dropNotice(name: DropName, example: string): PodNotice | undefined {
 }
 
 function wouldDropNotice(name: DropName, example: string): PodNotice | undefined {
-  // Every bridge floods frames to ports that they are not for, and nobody misses those copies.
+  // Every bridge floods frames to ports that they are not for, and dropping those copies is harmless.
   if (name === "bridge-destination") return undefined;
   const { drops, remedy = GENERAL_REMEDY } = BUILT_IN_DROPS[name];
   const message = `With the cluster's first policy, the built-in rule ${name} would start to drop ${drops}${example}`;

@@ -1,5 +1,5 @@
 /**
- * A policy guard is a built-in drop whose only purpose is that nobody evades policy, such as the check of a pod's source
+ * A policy guard is a built-in drop that only prevents the evasion of policy, such as the check of a pod's source
  * address. Beside another pod network, a cluster without policy needs none, so they only count packets there.
  */
 import type { FelixConfig } from "@bulrush/config";
