@@ -58,6 +58,19 @@ export function recreationSuite(it: RecordTest): void {
     assert.deepEqual(lines(await rig.query({}, PREVIEW)), ["preview/app > 203.0.113.1:80 3/3"]);
   });
 
+  it("a namespace whose stored lease has no creation time, as in 0.3.0, keeps its history", async (start) => {
+    const namespace = createdNamespace("preview", -DAY_SECS);
+    const undated = update(namespace.key, { ...(namespace.value as object), metadata: { name: "kns.preview" } });
+    const before = await start(0, undated);
+    await before
+      .at(1, OLD.update)
+      .at(90)
+      .upload("a", [flow(OLD.own, OUTSIDE, 80)]);
+    const rig = await start(4000, namespace, OLD.update);
+    await rig.at(4100).upload("a", [flow(OLD.own, OUTSIDE, 4090)]);
+    assert.deepEqual(lines(await rig.query({}, PREVIEW)), ["preview/app > 203.0.113.1:80 2/2"]);
+  });
+
   it("a predecessor's late connection does not join the row of its successor", async (start) => {
     const rig = await recreatePreview(start);
     const call = (client: typeof OLD, second: number, port: number) => flow(client.own, OUTSIDE, second, { port });
