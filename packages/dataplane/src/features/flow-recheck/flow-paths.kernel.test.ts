@@ -61,7 +61,18 @@ kernelTests(import.meta.filename, () => {
     const uncertain = (): number => dataplane.status()?.counters.uncertainFlows ?? 0;
     const before = uncertain();
     await dataplane.send(...denying(places));
-    const ports = conntrack.flows({ originalDestination: address }).map(({ original }) => original.destinationPort);
+    // An open connection keeps its entry while it is blocked.
+    const blocked = (["ip", "ip6"] as const).flatMap((family) => [
+      ...(dataplane.kernel.nft.readTable(family, "calico-blocklist")?.sets.get("blocked-flows")?.elements ?? []),
+    ]);
+    const ports = conntrack
+      .flows({ originalDestination: address })
+      .map(({ original }) => original)
+      .filter(
+        ({ source, sourcePort }) =>
+          !blocked.some((element) => element.startsWith(`tcp . ${source} . ${sourcePort} . `)),
+      )
+      .map(({ destinationPort }) => destinationPort);
     assert.ok(ports.includes(ALLOWED), "the allowed connection is kept");
     if (!ports.includes(DENIED)) return "ended";
     return uncertain() > before ? "uncertain" : "kept";
@@ -122,7 +133,7 @@ kernelTests(import.meta.filename, () => {
     lab.close();
   });
 
-  test("resets a pod's denied connection behind a multipath route, and keeps its allowed one", options, async (t) => {
+  test("stops a pod's denied connection behind a multipath route, and keeps its allowed one", options, async (t) => {
     route(t, [`route add default nexthop ${ETH0} nexthop ${FABRIC}`]);
     const [allowed, denied] = [
       await lab.openConnection("a", REMOTE, ALLOWED),
