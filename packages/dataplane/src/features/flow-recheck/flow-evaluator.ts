@@ -51,6 +51,7 @@ interface KnownPods {
   readonly to?: StateWorkload | undefined;
 }
 
+export const NO_INTERFACE: Uncertain = { verdict: "uncertain", uncertainty: "no interface leads to one of its ends" };
 const UNFILTERED: FlowVerdict = { verdict: "allow", decisions: [] };
 
 /**
@@ -156,7 +157,7 @@ export class FlowEvaluator {
       if (found.verdict !== result.verdict)
         return { verdict: "uncertain", uncertainty: "the interfaces that it can use have different policies" };
     }
-    return result ?? { verdict: "uncertain", uncertainty: "no interface leads to one of its ends" };
+    return result ?? NO_INTERFACE;
   }
 
   /** Turns a conntrack entry into its first packet, once for each path that policy can tell apart. */

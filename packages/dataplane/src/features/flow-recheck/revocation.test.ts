@@ -91,6 +91,37 @@ describe("revocation", () => {
     assert.deepEqual(notices(), []);
   });
 
+  const route = (): void =>
+    host.routes.putRoute({ destination: "0.0.0.0/0", device: host.routes.link("eth0")?.index, via: "192.168.7.9" });
+  for (const [absence, leave, comeBack] of [
+    [
+      "the pod's interface was down",
+      () => host.routes.setLink(5, "calia", false),
+      () => host.routes.setLink(5, "calia"),
+    ],
+    ["the pod's interface was renamed", () => host.routes.setLink(5, "away"), () => host.routes.setLink(5, "calia")],
+    ["the uplink was down", () => host.routes.setLink(2, "eth0", false), () => host.routes.setLink(2, "eth0")],
+    ["the uplink was deleted", () => host.routes.removeLink(2), () => host.routes.setLink(9, "eth0")],
+  ] as const)
+    it(`revokes a connection that was denied while ${absence}`, async () => {
+      host.flows.tracked = [flow(FRIEND, A), flow(OTHER, A)];
+      leave();
+      await change(UNFRIEND);
+      await host.advance(30_000);
+      comeBack();
+      route();
+      await host.advance(1000);
+      assert.deepEqual(passingFlows(host), [flow(OTHER, A)]);
+    });
+
+  it("walks no flows for a new interface", async () => {
+    const before = walks();
+    host.routes.setLink(7, "veth7", false);
+    host.routes.setLink(7, "veth7");
+    await host.advance(30_000);
+    assert.equal(walks(), before);
+  });
+
   it("revokes a pod's BGP connections that leave the pod network, only in BGP mode", async () => {
     const [remotePod, nodeInPodCidr] = ["10.65.1.2", "10.65.1.1"];
     const to = (destination: string, port: number): ConntrackFlow =>
