@@ -92,7 +92,11 @@ describe("revocation", () => {
   });
 
   const route = (): void =>
-    host.routes.putRoute({ destination: "0.0.0.0/0", device: host.routes.link("eth0")?.index, via: "192.168.7.9" });
+    host.routes.putRoute({
+      destination: "0.0.0.0/0",
+      device: host.routes.link("eth0")?.index ?? 0,
+      via: "192.168.7.9",
+    });
   for (const [absence, leave, comeBack] of [
     [
       "the pod's interface was down",
