@@ -164,11 +164,13 @@ export function fullBudgetAttacks(): Attack[] {
         ingress: times(rules / 10, (i) => ({ action: "Allow", protocol: "TCP", ...rule(i * 10 + p) })),
       }),
     );
+  // Each rule also has a port.
+  const netsPerRule = Math.floor(limit.addresses / limit.rules) - 1;
   const netsPerSet = Math.floor(limit.addresses / limit.sets);
   const feeds = times(3, (i) => networkSet(`feed-${i}`, nets(i, limit.addresses / 3), { feed: "" }));
   const selecting = (i: number) => ({ source: { selector: `has(feed) && !has(k${i})` } });
   return Object.entries({
-    rules: policies(limit.rules, (i) => ({ source: { nets: nets(i, 4) }, destination: { ports: [1 + i] } })),
+    rules: policies(limit.rules, (i) => ({ source: { nets: nets(i, netsPerRule) }, destination: { ports: [1 + i] } })),
     "port lists": policies(limit.sets, (i) => ({ destination: { ports: [1, 3, 1000 + i] } })),
     "CIDR lists": policies(limit.sets, (i) => ({ source: { nets: nets(i, netsPerSet) } })),
     selectors: [networkSet("feed", nets(0, 25), { feed: "" }), ...policies(limit.sets, selecting)],

@@ -13,11 +13,14 @@ import {
   workload,
 } from "../testing/fixtures.ts";
 import { freshState, GraphHarness, HOST, type KV, runSequence, type State } from "../testing/harness.ts";
-import { type CalcGraphConfig, DEFAULT_CALC_CONFIG, type GuardLimits } from "./config.ts";
+import { type CalcGraphConfig, DEFAULT_CALC_CONFIG, guardLimits, type GuardLimits } from "./config.ts";
 
 const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i));
 const address = (i: number): string => `10.${i >> 16}.${(i >> 8) & 255}.${i & 255}`;
-const limits = (values: Partial<GuardLimits>) => ({ limits: { ...DEFAULT_CALC_CONFIG.limits, ...values } });
+/** Few free copies let a small cluster reach the limits. */
+const limits = (values: Partial<GuardLimits>) => ({
+  limits: { ...DEFAULT_CALC_CONFIG.limits, ownPodCopies: 1, otherPodCopies: 8, ...values },
+});
 const distinctRules = (count: number, selector = "all()"): Rule[] =>
   times(count, (i) => ({ src_selector: `${selector} && !has(x${i})` }));
 
@@ -382,4 +385,80 @@ test("rejects nothing for an overload that starts and ends between two flushes",
   harness.setState([...BASE, ...policies]);
   harness.graph.flush(0);
   assert.deepEqual(harness.graph.rejections(), []);
+});
+
+/** Returns the dual-stack pods of namespace "big", in groups of 500. */
+function workers(count: number, names = ["http", "grpc", "metrics", "admin", "debug"]): State {
+  const labels = labelMap({ "projectcalico.org/namespace": "big", worker: "" });
+  const ports = names.map((name, i) => ({ name, protocol: "tcp" as const, port: i + 1 }));
+  return times(count / 500, (group) => {
+    const ids = times(500, (i) => 10 + 500 * group + i);
+    const nets = ids.flatMap((i) => [`${address(i)}/32`, `fd00::${i.toString(16)}/128`]);
+    return peerGroup(`g${group}`, nets, { labels, ports, profile_ids: ["kns.big"] });
+  });
+}
+
+/** Returns policies that each select all workers in another way, for ingress and for egress to named ports. */
+const workerPolicies = (namespace: string, count: number, names: string[]): State =>
+  times(count, (i) => {
+    const selector = `has(worker) && !has(x${i})`;
+    const outbound_rules: Rule[] = names.map((name) => ({
+      protocol: "tcp",
+      dst_selector: selector,
+      dst_ports: [name],
+    }));
+    const inbound: Rule = { protocol: "tcp", src_selector: selector, dst_ports: ["http"] };
+    return namespaced(namespace, `p${i}`, [inbound], { outbound_rules });
+  });
+
+test("enforces ten policies with named ports in a namespace of 25,000 dual-stack pods", () => {
+  const { rejected, rules, initialMembers } = run([
+    [pod("big", 3), ...workers(25_000), ...workerPolicies("big", 10, ["http"])],
+  ]);
+  assert.deepEqual(rejected, []);
+  assert.equal(initialMembers(rules("p9")[0]?.src_ip_set_ids?.[0])?.length, 50_000);
+});
+
+test("gives a pod's address 32 free copies in its own namespace and 16 in another, whatever its other ports", () => {
+  const config = { limits: { ...DEFAULT_CALC_CONFIG.limits, members: 10 } };
+  const rejectedOf = (...policies: Parameters<typeof workerPolicies>): number =>
+    run([[pod("big", 3), ...workers(500), ...workerPolicies(...policies)]], config).rejected.length;
+  assert.deepEqual([rejectedOf("big", 32, []), rejectedOf("big", 33, [])], [0, 1]);
+  assert.deepEqual([rejectedOf("big", 10, ["http", "grpc"]), rejectedOf("big", 11, ["http", "grpc"])], [0, 1]);
+  assert.deepEqual([rejectedOf("guest", 16, []), rejectedOf("guest", 17, []) > 0], [0, true]);
+});
+
+test("gives no free copies to ports that repeat a name", () => {
+  const pods = workers(
+    500,
+    times(50, () => "http"),
+  );
+  const { rejected } = run([[pod("big", 3), ...pods, ...workerPolicies("big", 3, ["http"])]]);
+  assert.deepEqual(rejected, ["p2"]);
+});
+
+test("states the count, the limit and the budget that raises it", () => {
+  const budget = { rules: 100, addresses: 100 };
+  const cases: [State, reason: RegExp, raised: keyof typeof budget][] = [
+    [
+      [namespaced("guest", "p", distinctRules(42, "!has(a)")), guestNets(1000)],
+      /at least 40,034 repeated addresses, and the limit is 40,000\. .*"addresses" in BULRUSH_BUDGET/,
+      "addresses",
+    ],
+    [
+      [...guestSelectors(151), ...times(99, (i) => pod("guest", i + 10))],
+      /at least 15,100 pairs of a policy and a pod, and the limit is 15,000\. .*"rules" in BULRUSH_BUDGET/,
+      "rules",
+    ],
+    [
+      [SERVICE_POLICY, wideSlice(1510, 100)],
+      /^Service default.wide .* at least 151,000 pairs .* limit is 150,000\. .*"addresses" in BULRUSH_BUDGET/,
+      "addresses",
+    ],
+  ];
+  for (const [state, reason, raised] of cases) {
+    assert.match(run([state]).harness.graph.rejections()[0]?.reason ?? "", reason);
+    assert.deepEqual(run([state], { limits: guardLimits({ ...budget, [raised]: 110 }, budget) }).rejected, []);
+  }
+  assert.deepEqual(guardLimits({ rules: 1, addresses: 1 }, budget), DEFAULT_CALC_CONFIG.limits);
 });

@@ -17,6 +17,7 @@ import {
   compileRules,
   DENY_ALL,
   type LocalEnds,
+  type OmittedNamespace,
   NO_LOCAL_ENDS,
   type RuleLists,
 } from "../rules/compile-rules.ts";
@@ -29,7 +30,7 @@ import type { MemberIndexes } from "../sets/member-index.ts";
 import type { ServiceIndex } from "../sets/service-index.ts";
 import type { SetDomains } from "../sets/set-domains.ts";
 import { isStaged, policyIdText } from "../state/id-text.ts";
-import { OverloadGuard, type Reviewer } from "./overload-guard.ts";
+import { maxMatchingCost, omissionReason, OverloadGuard, overloadReason, type Reviewer } from "./overload-guard.ts";
 import { type PlacementListener, PolicyMatcher } from "./policy-matcher.ts";
 import {
   type EndpointKey,
@@ -51,7 +52,7 @@ interface Restriction {
   /** If set, the reason why the rules of the policy or profile are replaced with rules that allow nothing. */
   readonly problem?: string | undefined;
   /** A namespace whose addresses are left out of allow rules, to stay within the limit on IP set members. */
-  readonly omitted?: string | undefined;
+  readonly omitted?: OmittedNamespace | undefined;
 }
 
 /** Empty rule lists that all profiles without rules share, to save memory. */
@@ -114,8 +115,7 @@ export class ActiveRules {
       endpoints: this.#endpoints,
       listener,
       onPolicyDirty: (policy) => this.#markDirty(policy),
-      // Far beyond the limit on bindings, even finding out which pods the policies select is too much work.
-      maxCost: 2 * (guardOptions?.limits.bindings ?? Infinity),
+      maxCost: guardOptions === undefined ? Infinity : maxMatchingCost(guardOptions.limits),
     });
   }
 
@@ -239,9 +239,9 @@ export class ActiveRules {
 
   #reviewGuards(maxRestoredSets: number, onChanged: (policy: PolicyState) => void): void {
     const reviewer: Reviewer = {
-      setsWithout: (policy, omitted) => this.#compilePolicy(policy, { omitted }).sets,
+      setsWithout: (policy, namespace) => this.#compilePolicy(policy, { omitted: { namespace, reason: "" } }).sets,
       decide: (policy, overload, omitted) => {
-        if (policy.overload === overload && policy.omitted === omitted) return;
+        if (policy.overload?.limit === overload?.limit && policy.omitted?.namespace === omitted?.namespace) return;
         policy.overload = overload;
         policy.omitted = omitted;
         if (policy.group !== undefined) this.#listener.onGroupDirty(policy.group);
@@ -315,10 +315,19 @@ export class ActiveRules {
     }
   }
 
+  #restrictionOf({ id, overload, omitted }: PolicyState): Restriction {
+    const limits = this.#guardOptions?.limits;
+    if (limits === undefined) return {};
+    return {
+      problem: overload && overloadReason(id.namespace, overload, limits),
+      omitted: omitted && { namespace: omitted.namespace, reason: omissionReason(omitted, limits) },
+    };
+  }
+
   #sendPolicy(policy: PolicyState, precompiled: CompiledRules | undefined): void {
-    const { value, tier, overload, omitted, sentSelector: selector } = policy;
+    const { value, tier, sentSelector: selector } = policy;
     if (value === undefined) return;
-    const problem = overload && `The policies of namespace ${policy.id.namespace} ${overload} on this node`;
+    const { problem, omitted } = this.#restrictionOf(policy);
     const compiled =
       precompiled && !problem && !omitted ? precompiled : this.#compilePolicy(policy, { problem, omitted });
     const egress = this.#domains.apply(policy, compiled.rules.outbound_rules);

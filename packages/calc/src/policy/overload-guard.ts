@@ -1,24 +1,38 @@
 import { compareStrings } from "@bulrush/base";
 import { tryParseSelectorCached } from "@bulrush/selector";
-import type { GuardLimits } from "../graph/config.ts";
+import { excessText, type GuardLimits } from "../graph/config.ts";
 import { withoutNamespace } from "../rules/compile-rules.ts";
 import { ALL_SELECTOR, type IpSetSpec } from "../sets/ip-set-spec.ts";
 import { indexFor, type MemberIndex, type MemberIndexes, type MemberSelector } from "../sets/member-index.ts";
 import { isStaged } from "../state/id-text.ts";
-import type { PolicyState } from "./policy-state.ts";
+import type { Omission, Overload, PolicyState } from "./policy-state.ts";
 import { comparePolicies } from "./tier-lists.ts";
 
-/** The number of a namespace's IP sets that may hold an address before it counts, by the owner of the address. */
+/**
+ * The number of a namespace's IP sets that may hold an address before it counts, by the owner of the address. Pods have
+ * more: see {@link GuardLimits.ownPodCopies}.
+ */
 const FREE_COPIES = { own: 1, global: 2, otherNamespace: 8 };
 
-const TOO_MANY_MEMBERS = "have too many selectors that match the same addresses";
-const TOO_MANY_BINDINGS = "select too many pods";
+/** What one source adds to the IP sets of a namespace. */
+interface SourceUse {
+  /** The members in all sets. */
+  readonly sum: number;
+  /** The most members in one set. */
+  readonly largest: number;
+  /** The most addresses in one set. A set of named ports can have several members for each. */
+  readonly addresses: number;
+  /** The members beyond the free copies. */
+  readonly excess: number;
+}
+
+const UNUSED: SourceUse = { sum: 0, largest: 0, addresses: 0, excess: 0 };
 
 export interface Reviewer {
   /** Returns the IP sets that a policy needs if its allow rules exclude the addresses of the namespace `omitted`. */
   setsWithout(policy: PolicyState, omitted: string): readonly IpSetSpec[];
   /** Receives the reason to reject a policy, if any, and the namespace that its allow rules must exclude, if any. */
-  decide(policy: PolicyState, overload: string | undefined, omitted: string | undefined): void;
+  decide(policy: PolicyState, overload: Overload | undefined, omitted: Omission | undefined): void;
 }
 
 /**
@@ -73,26 +87,30 @@ export class OverloadGuard {
    */
   review(bindingChurn: number, maxRestoredSets: number, reviewer: Reviewer): void {
     const { local, members, nodes } = this.#indexes;
-    const churn = (): number =>
-      bindingChurn + (members.matchChurn + local.matchChurn + nodes.matchChurn) * FREE_COPIES.otherNamespace;
+    // An address that leaves the largest set takes all of its free copies with it.
+    const copies = Math.max(this.#limits.ownPodCopies, this.#limits.otherPodCopies, FREE_COPIES.otherNamespace);
+    const churn = (): number => bindingChurn + (members.matchChurn + local.matchChurn + nodes.matchChurn) * copies;
     if (churn() < this.#reviewAt) return;
     const previous = this.#selectors;
     this.#selectors = new Map();
     this.#slack = Infinity;
-    const policies = this.#admitBindings((policy) => reviewer.decide(policy, TOO_MANY_BINDINGS, undefined));
+    const policies = this.#admitBindings(reviewer);
     policies.sort(compareAdmission);
     const full = this.#admitMembers(policies, reviewer);
     // A staged policy must not change what the enforced policies allow.
     const culprit = full.rejected.values().every(isIdle) ? undefined : full.culprit;
     const retried = culprit && this.#admitMembers(policies, reviewer, culprit);
-    const [{ rejected }, omitted] = retried && retried.rejected.values().every(isIdle) ? [retried, culprit] : [full];
+    const isNarrowed = culprit && retried && retried.rejected.values().every(isIdle);
+    const { rejected, total } = isNarrowed ? retried : full;
+    const omitted = isNarrowed ? { namespace: culprit, count: full.total } : undefined;
+    const overload: Overload = { limit: "members", count: total };
     let allowance = maxRestoredSets;
     this.isRestoring = false;
     for (const policy of policies) {
       const isWidened = policy.overload !== undefined || (policy.omitted !== undefined && omitted === undefined);
       const isRestored = isWidened && !rejected.has(policy) && this.#restricted.has(policy);
       if (isRestored && allowance <= 0) this.isRestoring = true;
-      else reviewer.decide(policy, rejected.has(policy) ? TOO_MANY_MEMBERS : undefined, omitted);
+      else reviewer.decide(policy, rejected.has(policy) ? overload : undefined, omitted);
       if (isRestored) allowance -= policy.sets.length;
     }
     for (const [selector, index] of previous) index.release(selector);
@@ -108,7 +126,7 @@ export class OverloadGuard {
   }
 
   /** Returns the policies whose bindings fit, starting with those that select the fewest pods. */
-  #admitBindings(onRejected: (policy: PolicyState) => void): PolicyState[] {
+  #admitBindings(reviewer: Reviewer): PolicyState[] {
     const byStage = (a: PolicyState, b: PolicyState): number => Number(isStaged(a.id)) - Number(isStaged(b.id));
     const costs = [...this.#policies]
       .sort((a, b) => byStage(a, b) || compareStrings(a.tier, b.tier) || comparePolicies(a, b))
@@ -119,18 +137,22 @@ export class OverloadGuard {
         return { policy, pods, bindings: pods / (isShared ? 8 : 1) };
       })
       .sort((a, b) => byStage(a.policy, b.policy) || a.pods - b.pods);
+    const needed = costs.reduce((sum, { bindings }) => sum + bindings, 0);
     let total = 0;
     return costs.flatMap(({ policy, bindings }) => {
       total += bindings;
-      if (!this.#exceeds(total, this.#limits.bindings) && !policy.group?.scope.isClosed) return policy;
-      onRejected(policy);
+      const isClosed = policy.group?.scope.isClosed;
+      if (!this.#exceeds(total, this.#limits.bindings) && !isClosed) return policy;
+      // The pods of a closed scope's policies are not known.
+      const count = isClosed ? maxMatchingCost(this.#limits) : needed;
+      reviewer.decide(policy, { limit: "bindings", count }, undefined);
       return [];
     });
   }
 
   /**
    * Returns the policies whose IP sets do not fit, and the other namespace that adds the most members. Only the copies
-   * beyond {@link FREE_COPIES} count, so neither the size of the cluster nor that of a blocklist matters.
+   * beyond the free ones count toward `total`, so the size of a namespace, a cluster or a blocklist does not matter.
    *
    * @param omitted The namespace that allow rules exclude, if any.
    */
@@ -138,8 +160,8 @@ export class OverloadGuard {
     policies: readonly PolicyState[],
     reviewer: Reviewer,
     omitted?: string,
-  ): { rejected: Set<PolicyState>; culprit: string | undefined } {
-    const sources = new Map<string, { sum: number; largest: number; excess: number }>();
+  ): { rejected: Set<PolicyState>; culprit: string | undefined; total: number } {
+    const sources = new Map<string, SourceUse>();
     const admitted = new Set<string>();
     // A scoped stream has no network sets for a named port without a selector, so they must not count for it.
     const unselective = [ALL_SELECTOR.text];
@@ -158,14 +180,18 @@ export class OverloadGuard {
       else this.#selectors.set(selector, index);
       const networkSetCost = unselective.includes(selector.text) ? 0 : 1;
       for (const [name, costs] of selector.costs) {
-        const cost = spec.kind === "named-port" ? costs.ports + networkSetCost * costs.networkSets : costs.addresses;
-        const owner = ownerOf(name);
-        const copies = FREE_COPIES[owner === "" ? "global" : owner === this.#namespace ? "own" : "otherNamespace"];
-        const old = sources.get(name) ?? { sum: 0, largest: 0, excess: 0 };
+        const cost =
+          spec.kind === "named-port"
+            ? Math.min(costs.ports, spec.names.size * costs.portsPerName) + networkSetCost * costs.networkSets
+            : costs.addresses;
+        const old = sources.get(name) ?? UNUSED;
         const sum = old.sum + cost;
         const largest = Math.max(old.largest, cost);
-        const excess = Math.max(0, sum - copies * largest);
-        sources.set(name, { sum, largest, excess });
+        const addresses = Math.max(old.addresses, Math.min(cost, costs.addresses));
+        // Only one copy is free with all of its ports, or a few pods with very many ports would earn millions of members.
+        const free = largest + (this.#freeCopies(name) - 1) * addresses;
+        const excess = Math.max(0, sum - free);
+        sources.set(name, { sum, largest, addresses, excess });
         total += excess - old.excess;
       }
       if (this.#exceeds(total, this.#limits.members)) return false;
@@ -178,7 +204,15 @@ export class OverloadGuard {
     const [culprit] = [...sources]
       .filter(([name, { excess }]) => excess > 0 && !["", this.#namespace].includes(ownerOf(name)))
       .sort(([a, x], [b, y]) => y.excess - x.excess || compareStrings(a, b));
-    return { rejected, culprit: culprit && ownerOf(culprit[0]) };
+    return { rejected, culprit: culprit && ownerOf(culprit[0]), total };
+  }
+
+  #freeCopies(source: string): number {
+    const owner = ownerOf(source);
+    if (owner === "") return FREE_COPIES.global;
+    const isPods = source === owner;
+    if (owner === this.#namespace) return isPods ? this.#limits.ownPodCopies : FREE_COPIES.own;
+    return isPods ? this.#limits.otherPodCopies : FREE_COPIES.otherNamespace;
   }
 
   #exceeds(cost: number, limit: number): boolean {
@@ -193,6 +227,28 @@ export class OverloadGuard {
       this.#narrowed.set(policy, (entry = { omitted, sets: reviewer.setsWithout(policy, omitted) }));
     return entry.sets;
   }
+}
+
+/** Far beyond the limit on bindings, even finding out which pods the policies select is too much work. */
+export function maxMatchingCost({ bindings }: GuardLimits): number {
+  return 2 * bindings;
+}
+
+/** Returns the reason why a policy of `namespace` is rejected. */
+export function overloadReason(namespace: string, { limit, count }: Overload, limits: GuardLimits): string {
+  const subject = `The policies of namespace ${namespace}`;
+  if (limit === "bindings")
+    return `${subject} select too many pods on this node: ${excessText(count, "pairs of a policy and a pod", limits.bindings, "rules")}`;
+  return `${subject} have too many selectors that match the same addresses on this node: ${repeatsText(count, limits)}`;
+}
+
+/** Returns the reason why a policy's allow rules leave out a namespace. */
+export function omissionReason({ namespace, count }: Omission, limits: GuardLimits): string {
+  return `Allow rules omit namespace ${namespace}, which has too many matching addresses: ${repeatsText(count, limits)}`;
+}
+
+function repeatsText(count: number, { members }: GuardLimits): string {
+  return excessText(count, "repeated addresses", members, "addresses");
 }
 
 /** Returns the namespace of a key of {@link MemberSelector.costs}, or "" for cluster-scoped objects. */

@@ -80,12 +80,12 @@ export class PolicyState {
    */
   sets: readonly IpSetSpec[] = NO_SETS;
   /** The reason why the last guard rejects this policy, if it does. */
-  overload: string | undefined;
+  overload: Overload | undefined;
   /**
    * Another namespace whose addresses are left out of this policy's allow rules, because including them would exceed
    * the limit on IP set members.
    */
-  omitted: string | undefined;
+  omitted: Omission | undefined;
   selectorError: string | undefined;
 
   constructor(key: PolicyKey, path: string) {
@@ -121,6 +121,20 @@ export class PolicyState {
     if (types === undefined || types.length === 0) return true;
     return types.some((type) => type.toLowerCase() === direction);
   }
+}
+
+/** A limit of the last guard that a namespace has exceeded. */
+export interface Overload {
+  readonly limit: "bindings" | "members";
+  /** The cost when the policy was rejected. It is not kept current, or every pod event would be reported to Typha. */
+  readonly count: number;
+}
+
+/** A namespace whose addresses would exceed the limit on IP set members. */
+export interface Omission {
+  readonly namespace: string;
+  /** See {@link Overload.count}. */
+  readonly count: number;
 }
 
 const NO_SETS: readonly IpSetSpec[] = [];

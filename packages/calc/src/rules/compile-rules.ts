@@ -23,6 +23,13 @@ export interface LocalEnds {
 /** The {@link LocalEnds} of rules that see forwarded traffic. */
 export const NO_LOCAL_ENDS: LocalEnds = { ingress: false, egress: false };
 
+/** A namespace whose endpoints and network sets are left out of allow rules. */
+export interface OmittedNamespace {
+  readonly namespace: string;
+  /** The `problem` of rules that this changes. */
+  readonly reason: string;
+}
+
 export interface CompiledRules {
   readonly rules: RuleLists<DataplaneRule>;
   /** The distinct IP sets that the rules reference. */
@@ -56,15 +63,15 @@ export function closedRules({ inbound_rules, outbound_rules }: Partial<RuleLists
  * may belong to another tenant: an allow rule matches nothing, and a deny or pass rule denies all ports of its
  * addresses.
  *
- * @param omitted A namespace whose endpoints and network sets are left out of allow rules.
+ * @param oversized The reason for each such Service.
  */
 export function compileRules(
   lists: Partial<RuleLists>,
   seedOf: (direction: "in" | "out") => string,
   cache: SpecCache,
-  oversized: ReadonlySet<string>,
+  oversized: ReadonlyMap<string, string>,
   localEnds: LocalEnds = NO_LOCAL_ENDS,
-  omitted?: string,
+  omitted?: OmittedNamespace,
 ): CompiledRules {
   const sets = new Map<string, IpSetSpec>();
   let problem: string | undefined;
@@ -72,15 +79,15 @@ export function compileRules(
     const service = rule.dst_service && `${rule.dst_service_ns ?? ""}/${rule.dst_service}`;
     let scanned = scanRule(rule, cache, localSide);
     if (service && oversized.has(service)) {
-      problem ??= `Service ${service} has too many addresses and ports`;
+      problem ??= oversized.get(service);
       // An oversized Service has an empty IP set. That is safe for allow and log rules, but not for deny and pass
       // rules.
       if (scanned.rule.action === "deny" || scanned.rule.action === "pass")
         scanned = denyAddresses(scanned, cache.serviceSet(service, false));
     }
-    const narrowed = omitted && scanned.rule.action === "allow" && omitNamespace(scanned, omitted, cache);
+    const narrowed = omitted && scanned.rule.action === "allow" && omitNamespace(scanned, omitted.namespace, cache);
     if (narrowed) {
-      problem ??= `Allow rules omit namespace ${omitted}, which has too many matching addresses`;
+      problem ??= omitted.reason;
       scanned = narrowed;
     }
     for (const spec of scanned.sets) sets.set(spec.id, spec);

@@ -1,4 +1,4 @@
-import { assert, hashSuffix, InternPool, must } from "@bulrush/base";
+import { addCount, assert, getOrInsert, hashSuffix, InternPool, must } from "@bulrush/base";
 import { type Address, cidrOf, containsAddress, formatCidr, parseCidr } from "@bulrush/ip";
 import { type EndpointPort, type LabelMap, NAMESPACE_PROFILE_PREFIX, sameValue } from "@bulrush/model";
 import type { Selector } from "@bulrush/selector";
@@ -76,8 +76,11 @@ export interface DomainSet {
 /** Upper bounds on the members that one source adds to an address set and to a named port set. */
 interface SourceCosts {
   addresses: number;
+  /** For a set of all port names. An address without ports counts once, because matching it takes time. */
   ports: number;
-  /** The number of network sets. They add nothing to `ports`, but matching them takes time. */
+  /** The same for a set of one port name. */
+  portsPerName: number;
+  /** The number of network sets. They add no ports, but matching them takes time. */
   networkSets: number;
 }
 
@@ -89,7 +92,8 @@ export class MemberSelector extends IndexedSelector {
   isNew = true;
   /**
    * Upper bounds on the member counts of this selector's address IP set and named port IP set, by source. A source is
-   * a namespace, or "" for cluster-scoped items, followed by a space and a key path for a large network set.
+   * a namespace, or "" for cluster-scoped items. Unless it stands for workloads, a space follows, and then the key path
+   * of a large network set.
    */
   readonly costs: Map<string, SourceCosts> = new Map();
   /** The matching network sets that have domain names. Created with the first of them. */
@@ -102,6 +106,8 @@ export class MemberSelector extends IndexedSelector {
 class MemberItem extends IndexedItem<MemberSelector> {
   nets: readonly string[] = NO_NETS;
   ports: readonly EndpointPort[] = NO_PORTS;
+  /** The largest number of `ports` that share a name, and at least 1. */
+  portsPerName = 1;
   source = "";
   /** Distinguishes pods with the same name. */
   uidHash: number | undefined;
@@ -180,8 +186,11 @@ export class MemberIndex {
     if (item === undefined) this.#items.set(path, (item = new MemberItem()));
     item.kind = kind;
     const profile = profiles.find((name) => name.startsWith(NAMESPACE_PROFILE_PREFIX)) ?? "";
-    const isPooled = kind === "workloads" || nets.length <= MAX_POOLED_NETS;
-    const source = profile.slice(NAMESPACE_PROFILE_PREFIX.length) + (isPooled ? "" : ` ${path}`);
+    const namespace = profile.slice(NAMESPACE_PROFILE_PREFIX.length);
+    const pool = nets.length <= MAX_POOLED_NETS ? "" : path;
+    // All cluster-scoped items have the same free copies, so they share a source.
+    const isBare = kind === "workloads" || (namespace === "" && pool === "");
+    const source = isBare ? namespace : `${namespace} ${pool}`;
     const isSameButForNets = source === item.source && samePorts(item.ports, ports);
     if (!isSameButForNets || !sameValue(item.nets, nets)) {
       const before = this.matchChurn;
@@ -190,6 +199,7 @@ export class MemberIndex {
       item.nets = nets;
       item.source = source;
       item.ports = this.#ports.intern(hashPorts(ports), ports);
+      if (!isSameButForNets) item.portsPerName = portsPerName(ports);
       for (const selector of item.matches) this.#onMatch(selector, item, 1);
       const added = this.matchChurn - before - removed;
       // Otherwise one new pod would count as the replacement of its whole peer group, and cause needless reviews.
@@ -305,11 +315,15 @@ export class MemberIndex {
   #onMatch(selector: MemberSelector, item: MemberItem, sign: 1 | -1): void {
     if (selector.refCount === 0) return;
     this.#onDomains(selector, item, sign);
-    let costs = selector.costs.get(item.source);
-    if (costs === undefined) selector.costs.set(item.source, (costs = { addresses: 0, ports: 0, networkSets: 0 }));
-    costs.addresses += sign * (item.nets.length || 1);
+    const costs = getOrInsert(selector.costs, item.source, noCosts);
+    const addresses = item.nets.length || 1;
+    costs.addresses += sign * addresses;
     if (item.kind === "network-set") costs.networkSets += sign;
-    else costs.ports += item.kind === "host" && item.ports.length === 0 ? sign : sign * itemCost(item);
+    else {
+      const portAddresses = item.kind === "host" && item.ports.length === 0 ? 1 : addresses;
+      costs.ports += sign * portAddresses * (item.ports.length || 1);
+      costs.portsPerName += sign * portAddresses * item.portsPerName;
+    }
     if (costs.addresses === 0) selector.costs.delete(item.source);
     if (!selector.isNew) this.matchChurn += itemCost(item) * (selector.sets.length || 1);
     let changes = this.#pending.get(selector);
@@ -326,6 +340,18 @@ export class MemberIndex {
  */
 function itemCost({ nets, ports }: Contribution): number {
   return (nets.length || 1) * (ports.length || 1);
+}
+
+function noCosts(): SourceCosts {
+  return { addresses: 0, ports: 0, portsPerName: 0, networkSets: 0 };
+}
+
+/** The containers of a pod may give the same name to different ports. */
+function portsPerName(ports: readonly EndpointPort[]): number {
+  if (ports.length < 2) return 1;
+  const counts = new Map<string, number>();
+  for (const { name } of ports) addCount(counts, name, 1);
+  return counts.values().reduce((most, count) => Math.max(most, count));
 }
 
 function selectorOfSet({ spec }: ActiveIpSet): Selector {

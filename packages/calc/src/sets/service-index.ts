@@ -1,6 +1,7 @@
 import { addMember, assert, removeMember, setOrDelete } from "@bulrush/base";
 import { cidrOf, formatAddress, formatCidr, parseAddress } from "@bulrush/ip";
 import { type EndpointSliceResource, type ProfileRules, serviceOfSlice, servicesNamedBy } from "@bulrush/model";
+import { excessText } from "../graph/config.ts";
 import { ReferenceCounts } from "../state/references.ts";
 import type { ActiveIpSet } from "./active-ip-set.ts";
 
@@ -30,9 +31,10 @@ export class ServiceIndex {
   /**
    * The Services with too many backends, whose address-and-port IP sets are left empty. A Service is listed if its
    * namespace exceeds the backend limit and the Service uses more than an equal share of that limit. Only Services
-   * that this host's rules name count, because a scoped stream omits the other slices.
+   * that this host's rules name count, because a scoped stream omits the other slices. Each has the reason, with the
+   * count at the time when it was listed.
    */
-  readonly oversized: Set<string> = new Set();
+  readonly oversized: Map<string, string> = new Map();
   readonly #maxMembers: number;
   readonly #references = new ReferenceCounts();
   readonly #slices = new Map<string, Slice>();
@@ -91,9 +93,10 @@ export class ServiceIndex {
     const changed = new Set<string>();
     for (const [name, namespace] of this.#dirtyNamespaces) {
       const before = new Set(namespace.oversized);
-      namespace.oversized = namespace.cost > this.#maxMembers ? this.#findOversized(namespace) : [];
+      const reasons = namespace.cost > this.#maxMembers ? this.#findOversized(namespace) : new Map<string, string>();
+      namespace.oversized = [...reasons.keys()];
       for (const service of before.symmetricDifference(new Set(namespace.oversized))) {
-        if (!this.oversized.delete(service)) this.oversized.add(service);
+        setOrDelete(this.oversized, service, reasons.get(service));
         this.#dirtyServices.add(service);
         changed.add(service);
       }
@@ -119,15 +122,20 @@ export class ServiceIndex {
     this.#dirtyServices.clear();
   }
 
-  #findOversized({ services }: Namespace): string[] {
+  #findOversized({ services }: Namespace): Map<string, string> {
     const costs = [...services]
       .filter(([service]) => this.#references.has(service))
       .map(([service, slices]) => ({
         service,
         cost: slices.values().reduce((sum, slice) => sum + sliceCost(slice), 0),
       }));
-    if (costs.reduce((sum, { cost }) => sum + cost, 0) <= this.#maxMembers) return [];
-    return costs.filter(({ cost }) => cost > this.#maxMembers / costs.length).map(({ service }) => service);
+    const total = costs.reduce((sum, { cost }) => sum + cost, 0);
+    if (total <= this.#maxMembers) return new Map();
+    const excess = excessText(total, "pairs in the Services of its namespace", this.#maxMembers, "addresses");
+    const largest = costs.filter(({ cost }) => cost > this.#maxMembers / costs.length);
+    return new Map(
+      largest.map(({ service }) => [service, `Service ${service} has too many addresses and ports: ${excess}`]),
+    );
   }
 
   #count(slice: Slice, sign: 1 | -1): void {

@@ -1,6 +1,7 @@
 import { compareStrings } from "@bulrush/base";
 import { sameValue } from "@bulrush/model";
 import type { DataplaneRule } from "@bulrush/proto";
+import { excessText } from "../graph/config.ts";
 import type { PolicyState } from "../policy/policy-state.ts";
 import { isStaged } from "../state/id-text.ts";
 import type { IpSetRegistry } from "./ip-set-registry.ts";
@@ -18,6 +19,8 @@ export function domainSet(name: string, domains: readonly string[] = []): Domain
 
 /** The domain names that one selector gives to the rules of a scope. */
 interface Selection {
+  /** The cost of all sets that the rules of the scope select. */
+  readonly needed: number;
   readonly selector: MemberSelector;
   readonly admitted: readonly DomainSet[];
   /** The sorted union of `admitted`. All rules with the selector share this array. */
@@ -76,13 +79,14 @@ export class SetDomains {
       this.#isDirty = scope.isDirty = true;
     }
     if (ids.length === 0 || scope.selections.size === 0) return { rules };
-    const omitted = ids.map((id) => scope.selections.get(id)?.omitted).find(Boolean);
+    const cut = ids.map((id) => scope.selections.get(id)).find((selection) => selection?.omitted);
+    const excess = cut && excessText(cut.needed, "names in rules", this.#limit, "rules");
     return {
       rules: rules.map((rule) => {
         const domains = scope.selections.get(peerOf(rule) ?? "")?.domains;
         return domains?.length ? { ...rule, dst_domains: domains } : rule;
       }),
-      ...(omitted && { problem: `Allow rules omit the domain names of network set ${omitted}: too many are selected` }),
+      ...(cut && { problem: `Allow rules omit the domain names of network set ${cut.omitted}: ${excess}` }),
     };
   }
 
@@ -120,6 +124,7 @@ export class SetDomains {
     const ranked = [...costs].sort(
       ([a, x], [b, y]) => rankOf(a) - rankOf(b) || x - y || compareStrings(a.name, b.name),
     );
+    const needed = costs.values().reduce((sum, cost) => sum + cost, 0);
     let room = this.#limit;
     for (const [set, cost] of ranked) {
       if (cost > room) continue;
@@ -132,7 +137,7 @@ export class SetDomains {
           costs.has(set) ? "exceeds" : "fits",
         );
         const [omitted] = exceeds.map(({ name }) => name).sort();
-        return [id, { selector, admitted: fits, domains: unionOf(fits, old.get(id)), omitted }];
+        return [id, { selector, admitted: fits, domains: unionOf(fits, old.get(id)), omitted, needed }];
       }),
     );
   }

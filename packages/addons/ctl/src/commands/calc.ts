@@ -1,4 +1,5 @@
 import type { CalcMessage } from "@bulrush/calc";
+import { budgetFromEnvironment } from "@bulrush/datastore";
 import { createWireValidator } from "@bulrush/convert";
 import { formatIssue } from "@bulrush/model";
 import type { Arguments, Command } from "../cli/command.ts";
@@ -40,7 +41,8 @@ export const calc: Command = withOutputFormat({
     if (args.has("stream")) {
       if (paths.includes("-")) throw usageError("-f - and --stream cannot both read standard input");
     } else if (paths.length === 0) throw usageError("-f PATH or --stream is required");
-    await printItems(io.out, format, calculateMessages(new StreamedHost(hostname), args, io));
+    const host = new StreamedHost(hostname, undefined, budgetFromEnvironment(io.env));
+    await printItems(io.out, format, calculateMessages(host, args, io));
     return 0;
   },
 });

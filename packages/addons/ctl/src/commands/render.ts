@@ -1,4 +1,5 @@
 import { dataplaneConfig, renderRuleset } from "@bulrush/dataplane";
+import { budgetFromEnvironment } from "@bulrush/datastore";
 import { formatRuleset } from "@bulrush/nftables";
 import type { Command } from "../cli/command.ts";
 import { parseAssignments } from "../cli/option-values.ts";
@@ -38,7 +39,7 @@ export const render: Command = {
     if (errors.length > 0)
       throw usageError(`An agent would not start: ${errors.map(({ message }) => message).join("; ")}`);
     for (const { message } of warnings) await io.err.write(`Warning: ${message}\n`);
-    const host = new StreamedHost(hostname, settings);
+    const host = new StreamedHost(hostname, settings, budgetFromEnvironment(io.env));
     host.onUpdates(updates);
     const messages = host.setInSync().filter((message) => message.msg !== "DatastoreNotReady");
     for (const table of renderRuleset(messages, dataplaneConfig(values))) await io.out.write(formatRuleset(table));

@@ -1,5 +1,6 @@
-import { type CalcGraphConfig, probeGraphConfig, probeSettings } from "@bulrush/calc";
+import { type CalcGraphConfig, guardLimits, probeGraphConfig, probeSettings } from "@bulrush/calc";
 import { type FelixConfig, type LoadedConfig, loadFelixConfig } from "@bulrush/config";
+import { type Budget, DEFAULT_BUDGET } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
 
 /**
@@ -9,9 +10,11 @@ export function agentConfigFor(
   updates: readonly Update[],
   hostname: string,
   overrides: ReadonlyMap<string, string> = new Map(),
+  budget: Budget = DEFAULT_BUDGET,
 ): LoadedConfig<FelixConfig> & { readonly graph: Partial<CalcGraphConfig> } {
   const probe = probeSettings(updates, hostname);
   const env = Object.fromEntries([...overrides].map(([name, text]) => [`FELIX_${name.toUpperCase()}`, text]));
   const loaded = loadFelixConfig({ env: { ...env, FELIX_FELIXHOSTNAME: hostname }, layers: probe.layers });
-  return { ...loaded, graph: probeGraphConfig(probe, loaded.values).graph };
+  const { graph } = probeGraphConfig(probe, loaded.values);
+  return { ...loaded, graph: { ...graph, limits: guardLimits(budget, DEFAULT_BUDGET) } };
 }

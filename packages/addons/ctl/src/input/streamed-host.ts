@@ -1,5 +1,6 @@
 import { setOrDelete } from "@bulrush/base";
 import { CalcGraph, type CalcMessage } from "@bulrush/calc";
+import type { Budget } from "@bulrush/convert";
 import { type SyncerCallbacks, type SyncStatus, type Update, updateInEffect } from "@bulrush/model";
 import { agentConfigFor } from "./graph-config.ts";
 
@@ -12,12 +13,14 @@ import { agentConfigFor } from "./graph-config.ts";
 export class StreamedHost implements SyncerCallbacks {
   readonly #hostname: string;
   readonly #settings: ReadonlyMap<string, string> | undefined;
+  readonly #budget: Budget | undefined;
   readonly #buffered = new Map<string, Update>();
   #graph: CalcGraph | undefined;
   readonly #sent: CalcMessage[] = [];
 
   /** @param settings Overrides of the agent's settings, by name. */
-  constructor(hostname: string, settings?: ReadonlyMap<string, string>) {
+  constructor(hostname: string, settings?: ReadonlyMap<string, string>, budget?: Budget) {
+    this.#budget = budget;
     this.#settings = settings;
     this.#hostname = hostname;
   }
@@ -41,7 +44,7 @@ export class StreamedHost implements SyncerCallbacks {
     if (this.#graph === undefined) {
       const updates = [...this.#buffered.values()];
       this.#buffered.clear();
-      const config = agentConfigFor(updates, this.#hostname, this.#settings).graph;
+      const config = agentConfigFor(updates, this.#hostname, this.#settings, this.#budget).graph;
       this.#graph = new CalcGraph({
         hostname: this.#hostname,
         config,

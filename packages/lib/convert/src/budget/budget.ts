@@ -22,9 +22,12 @@ export type Count = (typeof COUNTS)[number];
 /** The limits of one namespace, or its usage. `addresses` includes ports. For `memory`, see {@link memoryChargeOf}. */
 export type Budget = Readonly<Record<Count, number>>;
 
-/** The default resource budget of each namespace. `BULRUSH_BUDGET` overrides it. */
+/**
+ * The default resource budget of each namespace. `BULRUSH_BUDGET` overrides it. It has room for 1,500 services that
+ * allow each of their 9,300 connections at both ends, and DNS.
+ */
 export const DEFAULT_BUDGET: Budget = {
-  rules: 10_000,
+  rules: 25_000,
   sets: 4000,
   addresses: 100_000,
   bytes: 8_000_000,

@@ -54,6 +54,38 @@ for (const [title, [make, ordinary, expected, excessive]] of Object.entries(CASE
     assert.ok(rejected.length > 0 && rejected.every(({ name }) => name !== "web"));
   });
 
+/** Returns a policy for each of 1,500 services, which allows DNS and both ends of 9,300 distinct connections. */
+function serviceMesh(callee: (caller: number, nth: number) => number, port: (service: number) => number | string) {
+  const calls = times(9300, (i) => ({ from: i % 1500, to: callee(i % 1500, Math.floor(i / 1500)) }));
+  const [callers, callees] = [Map.groupBy(calls, ({ to }) => to), Map.groupBy(calls, ({ from }) => from)];
+  const service = (i: number) => ({ podSelector: { matchLabels: { "app.kubernetes.io/name": `service-${i}` } } });
+  const dns = {
+    to: [{ namespaceSelector: { matchLabels: { "kubernetes.io/metadata.name": "kube-system" } }, ...pods("dns") }],
+    ports: ["UDP", "TCP"].map((protocol) => ({ protocol, port: 53 })),
+  };
+  return times(1500, (i): Resource => {
+    const from = (callers.get(i) ?? []).map((call) => service(call.from));
+    const egress = (callees.get(i) ?? []).map(({ to }) => ({ to: [service(to)], ports: [{ port: port(to) }] }));
+    const ingress = from.length === 0 ? [] : [{ from, ports: [{ port: port(i) }] }];
+    return { ...policy(`service-${i}`, []), spec: { ...service(i), ingress, egress: [...egress, dns] } };
+  });
+}
+
+const CALLEES = {
+  evenly: (caller: number, nth: number) => (caller + nth + 1) % 1500,
+  "mostly to a few": (caller: number, nth: number) => 7 * Math.floor(214 * (caller / 1500) ** 3) + nth,
+};
+for (const [spread, callee] of Object.entries(CALLEES))
+  void test(`the default budget admits 1,500 services whose 9,300 connections go ${spread}`, () => {
+    for (const port of [(service: number) => 8000 + service, () => "grpc"]) {
+      const { problems } = convertResources(serviceMesh(callee, port));
+      assert.deepEqual(
+        problems.filter(({ severity }) => severity === "error"),
+        [],
+      );
+    }
+  });
+
 const labels = (count: number, prefix = "") => Object.fromEntries(times(count, (i) => [`${prefix}k${i}`, "value"]));
 const object = (kind: string, name: string, own: Record<string, string>, rest: object = {}): Resource => ({
   apiVersion: kind === "EndpointSlice" ? "discovery.k8s.io/v1" : "v1",
