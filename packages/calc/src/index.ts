@@ -17,6 +17,6 @@ export type { LabeledItem } from "./sets/member-index.ts";
 export { claimsOf } from "./domains/claims.ts";
 export { addressOfNet, hostNets, workloadNets } from "./sets/nets.ts";
 export { isSameUid } from "./graph/address-releases.ts";
-export { nodeOfPath } from "./scope/peer-grouper.ts";
+export type { WorkloadKV } from "./scope/peer-grouper.ts";
 export { ScopeIndex, type Subscription } from "./scope/scope-index.ts";
 export type { StreamPart } from "./scope/topics.ts";

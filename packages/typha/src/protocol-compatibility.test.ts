@@ -31,6 +31,8 @@ const EPOCHS = ["first", "first", "second"];
 /** The recording has keys of a kind that clients do not know. A client must skip them. */
 const RETIRED_PATH = /\/livemigrations\//;
 const RETIRED_KEY = { type: "Resource", kind: "BGPFilter", namespace: "", name: "stand-in" } as const;
+/** No scope has such a key, as the recorded scope has none of the retired kind. */
+const UNSCOPED_KEY = { type: "ProfileLabels", name: "stand-in" } as const;
 /** The index of the connection to the second server. */
 const MOVED = 2;
 const REPORT = testReport({
@@ -50,9 +52,10 @@ function readBatches(version: string): Batches {
   const batches = JSON.parse(readFileSync(new URL(`${version}/updates.json`, VERSIONS), "utf8")) as object[];
   return batches.map((batch, index) =>
     Object.entries(batch).map(([path, plain]): Update => {
-      const key = RETIRED_PATH.test(path) ? RETIRED_KEY : must(parseKey(path), `the key of ${path}`);
+      const isRetired = RETIRED_PATH.test(path);
+      const key = isRetired ? RETIRED_KEY : must(parseKey(path), `the key of ${path}`);
       const value = plain === null ? undefined : valueFromPlain(key, plain);
-      return { key, path, value, revision: String(index + 1), type: "unknown" };
+      return { key: isRetired ? UNSCOPED_KEY : key, path, value, revision: String(index + 1), type: "unknown" };
     }),
   );
 }

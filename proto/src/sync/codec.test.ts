@@ -3,7 +3,14 @@ import { test } from "node:test";
 import { constants, zstdCompressSync } from "node:zlib";
 import fc from "fast-check";
 import { catchProto } from "../testing/catch-proto.ts";
-import { decodeClientMessage, decodeMessage, decodeServerMessage, encodeMessage } from "./codec.ts";
+import {
+  decodeClientMessage,
+  decodeMessage,
+  decodeServerMessage,
+  encodeMessage,
+  frameSnapshot,
+  packKV,
+} from "./codec.ts";
 import { ProtoError, type ProtoErrorCode } from "./errors.ts";
 import type { KV } from "./kv.ts";
 import { CLIENT_MESSAGE_LIMITS, type DecodeLimits, SERVER_MESSAGE_LIMITS } from "./limits.ts";
@@ -229,6 +236,22 @@ const UNSENDABLE: readonly (readonly [string, KV, ProtoErrorCode])[] = [
   ["has a path that is too long", kvOf(1, `/${"x".repeat(2048)}`), "PROTO_BAD_FIELD"],
   ["has no path", kvOf(1, ""), "PROTO_BAD_FIELD"],
 ];
+
+test("packKV() refuses exactly the KVs that a snapshot message cannot carry", () => {
+  for (const [name, kv, code] of UNSENDABLE) assert.equal(catchProto(() => packKV(kv)).code, code, name);
+  // The message, its list and the KV take three of the 48 levels.
+  const deepest = frameSnapshot([packKV(kvOf(nestedArray(45)))]);
+  assert.partialDeepStrictEqual(decodeServerMessage(deepest.subarray(2)), { kvs: [{ value: nestedArray(45) }] });
+  assert.equal(catchProto(() => packKV(kvOf(nestedArray(46)))).code, "PROTO_TOO_BIG");
+});
+
+test("frameSnapshot() rejects a message that exceeds the client's limits", () => {
+  const { maxKVs, maxBodyBytes } = SERVER_MESSAGE_LIMITS;
+  const small = packKV(kvOf(1));
+  const half = packKV(kvOf("x".repeat(maxBodyBytes / 2)));
+  assert.equal(catchProto(() => frameSnapshot(Array.from({ length: maxKVs + 1 }, () => small))).code, "PROTO_TOO_BIG");
+  assert.equal(catchProto(() => frameSnapshot([half, half])).code, "PROTO_TOO_BIG");
+});
 
 test("encodeMessage() truncates a KV's revision, so that its length blocks no update", () => {
   const message = decodeServerMessage(encodeMessage(deltaOf([{ ...kvOf(1), revision: "x".repeat(257) }])));

@@ -2,7 +2,7 @@ import * as v from "valibot";
 import { must } from "@bulrush/base";
 import { badField, ProtoError, tooManyItems } from "./errors.ts";
 import { readFrameBody, CODEC_PLAIN, CODEC_ZSTD, compressBody } from "./frame.ts";
-import { decodeKVs, encodeKVs } from "./kv.ts";
+import { decodeKVs, encodeKV, encodeKVs, type KV } from "./kv.ts";
 import { CLIENT_MESSAGE_LIMITS, type DecodeLimits, SERVER_MESSAGE_LIMITS } from "./limits.ts";
 import {
   type ClientMessage,
@@ -12,7 +12,7 @@ import {
   type ServerMessage,
   type SyncMessage,
 } from "./message.ts";
-import { packBody, unpackBody } from "./msgpack.ts";
+import { joinBody, packBody, packItem, unpackBody } from "./msgpack.ts";
 import { websocketHeaderBytes, writeWebsocketHeader } from "./websocket.ts";
 
 /**
@@ -27,6 +27,8 @@ import { websocketHeaderBytes, writeWebsocketHeader } from "./websocket.ts";
 export interface EncodeOptions {
   /** Compress bodies of at least this many bytes if that shrinks them. By default, nothing is compressed. */
   readonly compressFromBytes?: number;
+  /** Compress faster and less, because only one client gets the frame. */
+  readonly isSentOnce?: boolean;
 }
 
 const LAYOUTS = Object.entries(MESSAGES).flatMap(([from, messages]) =>
@@ -60,6 +62,22 @@ export function frameMessage(message: ServerMessage, options: EncodeOptions = {}
   return encodeFrame(message, options, true);
 }
 
+/** A KV as {@link packKV} has encoded it. Each character is one byte. */
+export type PackedKV = string & { readonly isPackedKV: true };
+
+/** Encodes a KV for any number of calls to {@link frameSnapshot}. Throws like {@link encodeMessage}. */
+export function packKV({ path, value, revision }: KV): PackedKV {
+  return packItem(encodeKV({ path, value, revision, updateType: "new" })) as PackedKV;
+}
+
+/** Like {@link frameMessage} for a snapshot message, but copies KVs that are already encoded. */
+export function frameSnapshot(kvs: readonly PackedKV[], options: EncodeOptions = {}): Buffer {
+  const { maxKVs } = SERVER_MESSAGE_LIMITS;
+  if (kvs.length > maxKVs) throw tooManyItems("snapshot.kvs", kvs.length, maxKVs);
+  const { id } = must(LAYOUTS_BY_TYPE.get("snapshot"), "the layout of a message");
+  return frameOf("snapshot", joinBody(id, kvs), options, true);
+}
+
 /** Snapshots and deltas are the hot path, so they skip the schema unless a `releasedBy` needs truncation. */
 function canSkipSchema(message: SyncMessage): boolean {
   if (!("kvs" in message)) return false;
@@ -72,12 +90,16 @@ function encodeFrame(message: SyncMessage, options: EncodeOptions, withHeader: b
   const fields = (canSkipSchema(message) ? message : v.safeParse(schema, message).output) as Record<string, unknown>;
   const kvs = "kvs" in message && encodeKVs(message.kvs, `${message.type}.kvs`);
   const values = names.map((name) => (name === "kvs" ? kvs : (fields[name] ?? null)));
-  const packed = packBody([id, ...values]);
+  return frameOf(message.type, packBody([id, ...values]), options, withHeader);
+}
+
+function frameOf(type: string, packed: Uint8Array, options: EncodeOptions, withHeader: boolean): Buffer {
   if (1 + packed.length > SERVER_MESSAGE_LIMITS.maxFrameBytes)
-    throw new ProtoError("PROTO_TOO_BIG", `The ${message.type} message is too large: ${packed.length} bytes`, {
+    throw new ProtoError("PROTO_TOO_BIG", `The ${type} message is too large: ${packed.length} bytes`, {
       data: { bytes: packed.length, limit: SERVER_MESSAGE_LIMITS.maxFrameBytes },
     });
-  const compressed = packed.length >= (options.compressFromBytes ?? Infinity) ? compressBody(packed) : packed;
+  const compressed =
+    packed.length >= (options.compressFromBytes ?? Infinity) ? compressBody(packed, options.isSentOnce) : packed;
   const body = compressed.length < packed.length ? compressed : packed;
   const frameBytes = 1 + body.length;
   const headerBytes = withHeader ? websocketHeaderBytes(frameBytes) : 0;

@@ -18,20 +18,25 @@ const CHECKSUM_FLAG = 0x04;
 const PARAMS = { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_checksumFlag]: 1 };
 /**
  * For a body of up to `SMALL_BODY_BYTES`, mapping the compressor's memory costs as much as compressing. These limits keep
- * that memory below malloc's mmap threshold of 128 KiB, and make the result about 1% larger.
+ * that memory below malloc's mmap threshold of 128 KiB, and make the result a few percent larger.
  */
 const SMALL_BODY_PARAMS = { ...PARAMS, [constants.ZSTD_c_windowLog]: 14, [constants.ZSTD_c_hashLog]: 11 };
-const SMALL_BODY_BYTES = 32 * 1024;
+const SMALL_BODY_BYTES = 64 * 1024;
 
 /** Limits on the compressor's output chunk size. Most bodies shrink to less than a third. */
 const MIN_CHUNK_BYTES = 1024;
 /** Size of one output buffer of the compressor. Larger output takes several buffers. */
 const MAX_CHUNK_BYTES = 64 * 1024;
 
-/** Compresses with zstd. Sizes output chunks to the body, because allocation dominates the cost for small frames. */
-export function compressBody(body: Uint8Array): Buffer {
+/**
+ * Compresses with zstd. Sizes output chunks to the body, because allocation dominates the cost for small frames.
+ *
+ * @param isSentOnce Whether only one client gets the frame, so that time matters more than size.
+ */
+export function compressBody(body: Uint8Array, isSentOnce = false): Buffer {
+  const params = isSentOnce || body.length <= SMALL_BODY_BYTES ? SMALL_BODY_PARAMS : PARAMS;
   const chunkSize = Math.min(MAX_CHUNK_BYTES, Math.max(MIN_CHUNK_BYTES, body.length >> 1));
-  return zstdCompressSync(body, { params: body.length <= SMALL_BODY_BYTES ? SMALL_BODY_PARAMS : PARAMS, chunkSize });
+  return zstdCompressSync(body, { params, chunkSize });
 }
 
 /** Returns the body of a frame, decompressed if necessary. An uncompressed body is a view of `frame`. */

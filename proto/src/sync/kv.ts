@@ -58,7 +58,7 @@ export function decodeKVs(raw: unknown, field: string, maxKVs: number): KV[] {
 }
 
 /** Converts a KV to its wire array. Throws for a path that {@link decodeKV} would reject. */
-function encodeKV(kv: KV): readonly unknown[] {
+export function encodeKV(kv: KV): readonly unknown[] {
   const { path } = kv;
   const revision = kv.revision.slice(0, MAX_REVISION);
   if (path === "" || path.length > MAX_PATH) throw badField("path", `a string of length 1 to ${MAX_PATH}`, path);

@@ -22,9 +22,11 @@ const MAP = 1;
  * the largest body that the receiver accepts.
  *
  * Throws PROTO_TRUNCATED, PROTO_TOO_BIG or PROTO_MALFORMED.
+ *
+ * @param outerDepth The number of containers around the value, if it is only a part of a body.
  */
-export function scanBody(body: Uint8Array, maxBodyBytes: number): void {
-  new Scanner(body, maxContainers(maxBodyBytes)).run();
+export function scanBody(body: Uint8Array, maxBodyBytes: number, outerDepth = 0): void {
+  new Scanner(body, maxContainers(maxBodyBytes), MAX_DEPTH - outerDepth).run();
 }
 
 class Scanner {
@@ -32,6 +34,7 @@ class Scanner {
   readonly #end: number;
   #position = 0;
   readonly #containerLimit: number;
+  readonly #depthLimit: number;
   #containers = 0;
   #depth = 0;
   readonly #remainingItems: number[] = [1];
@@ -39,10 +42,11 @@ class Scanner {
   /** The number of fields in each msgpackr record type that the message has defined so far. */
   readonly #recordFields: number[] = [];
 
-  constructor(body: Uint8Array, containerLimit: number) {
+  constructor(body: Uint8Array, containerLimit: number, depthLimit: number) {
     this.#body = body;
     this.#end = body.length;
     this.#containerLimit = containerLimit;
+    this.#depthLimit = depthLimit;
   }
 
   run(): void {
@@ -154,7 +158,7 @@ class Scanner {
     if (items > this.#end - this.#position) throw this.#truncated();
     this.#countContainers(1);
     if (items === 0) return;
-    if (this.#depth === MAX_DEPTH) throw this.#tooBig("The message body is nested too deeply", MAX_DEPTH);
+    if (this.#depth === this.#depthLimit) throw this.#tooBig("The message body is nested too deeply", MAX_DEPTH);
     this.#depth++;
     this.#remainingItems[this.#depth] = items;
     this.#kind[this.#depth] = kind;

@@ -63,7 +63,7 @@ function scopeOf(...kvs: readonly KV[]): ReadonlySet<string> {
     const request = (): void => subscription.request({ allPeers: false, namespaces: [] });
     if (isConnectedFirst) request();
     for (const { key, value } of [...BASE, ...kvs])
-      index.apply([{ path: formatKey(key), value, revision: "1", updateType: "unknown" }]);
+      index.apply([{ key, path: formatKey(key), value, revision: "1", updateType: "unknown" }]);
     if (!isConnectedFirst) request();
     const groupOf = (path: string) =>
       parseKey(path)?.type === "PeerGroup" ? (held.get(path) as PeerGroup) : undefined;

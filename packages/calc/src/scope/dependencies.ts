@@ -1,4 +1,4 @@
-import { internString, weakCache } from "@bulrush/base";
+import { internString, memoizeByIdentity, weakCache } from "@bulrush/base";
 import {
   formatKey,
   isObject,
@@ -34,6 +34,10 @@ export class Dependencies {
   readonly #topicOf: (tag: string) => TopicSpec;
   readonly #peers: PeerIndex;
   readonly #specs = weakCache(() => new SpecCache());
+  /** Pods with the same service account share their list of profiles, and therefore this list. */
+  readonly #profileTopicsOf = memoizeByIdentity((names: readonly string[]): readonly Dependency[] =>
+    names.map((name) => this.#topicOf(TAGS.profile(name))),
+  );
 
   constructor(topicOf: (tag: string) => TopicSpec, peers: PeerIndex) {
     this.#topicOf = topicOf;
@@ -44,7 +48,7 @@ export class Dependencies {
   of(key: Key, value: unknown, tag: string): Iterable<Dependency> {
     if (key.type === "ProfileRules") return this.#ofRules(value as Partial<Policy>, "");
     if (key.type === "Policy") return this.#ofPolicy(key, value as Policy);
-    if (key.type === "PeerGroup" || tag === TAGS.hostEndpoints) return this.ofPeer(value as Selectable);
+    if (tag === TAGS.hostEndpoints) return this.ofPeer(value as Selectable);
     if (key.type === "WorkloadEndpoint" || key.type === "HostEndpoint")
       return this.ofLocalEndpoint(value as Selectable);
     // A deny rule loses a selector that matches an over-budget set, so its named ports are then those of all endpoints.
@@ -64,14 +68,15 @@ export class Dependencies {
   }
 
   /** Returns the dependencies of a peer group, host endpoint or network set that a rule selects. */
-  ofPeer(value: Selectable): Dependency[] {
+  ofPeer(value: Selectable): readonly Dependency[] {
+    const profiles = value.profile_ids === undefined ? NONE : profilePathsOf(value.profile_ids);
     const hasDomains = (value as NetworkSet).allowedEgressDomains?.length;
-    return (value.profile_ids ?? []).map<Dependency>(profilePath).concat(hasDomains ? this.#ofDomainNames() : NONE);
+    return hasDomains ? profiles.concat(this.#ofDomainNames()) : profiles;
   }
 
   /** Returns the dependencies of an endpoint on its own node, except for its policies. */
-  ofLocalEndpoint({ profile_ids: names = [] }: Selectable): Dependency[] {
-    return names.flatMap((name) => [profilePath(name), this.#topicOf(TAGS.profile(name))]);
+  ofLocalEndpoint({ profile_ids: names }: Selectable): readonly Dependency[] {
+    return names === undefined ? NONE : this.#profileTopicsOf(names);
   }
 
   /** A name can resolve to any Service, and then opens the pods that the Service selects. */
@@ -121,6 +126,8 @@ export class Dependencies {
 function profilePath(name: string): string {
   return internString(formatKey({ type: "Resource", kind: "Profile", namespace: "", name }));
 }
+
+const profilePathsOf = memoizeByIdentity((names: readonly string[]): readonly Dependency[] => names.map(profilePath));
 
 function servesDns({ spec }: ServiceResource): boolean {
   return spec?.ports?.some(({ port }) => port === 53) ?? false;

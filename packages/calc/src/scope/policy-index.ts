@@ -1,4 +1,4 @@
-import { addCount, setOrDelete } from "@bulrush/base";
+import { addCount, memoizeByIdentity, setOrDelete } from "@bulrush/base";
 import type { Policy } from "@bulrush/model";
 import { type Selector, tryParseSelector } from "@bulrush/selector";
 import { IndexedItem, IndexedSelector } from "../labels/indexed.ts";
@@ -10,6 +10,9 @@ import { ALL_SELECTOR } from "../sets/ip-set-spec.ts";
 import { type Selectable, widen } from "./peer-index.ts";
 import { TAGS, versionsOf } from "./tags.ts";
 import { type Topic, type Topics, type TopicSpec } from "./topics.ts";
+
+/** The replicas of a workload share their label map. */
+const labelSetOf = memoizeByIdentity(makeLabelSet);
 
 /** A policy selector, and the tag of the policies that a node needs if one of its endpoints matches. */
 class Target extends IndexedSelector {
@@ -64,7 +67,7 @@ export class PolicyIndex {
     const endpoint = this.#endpoints.get(path) ?? new Endpoint(topic);
     setOrDelete(this.#endpoints, path, value && endpoint);
     if (value === undefined) this.#index.removeItem(endpoint);
-    else this.#index.setItem(endpoint, makeLabelSet(value.labels ?? new Map()), value.profile_ids ?? []);
+    else this.#index.setItem(endpoint, labelSetOf(value.labels ?? new Map()), value.profile_ids ?? []);
   }
 
   onProfileChanged(name: string): void {

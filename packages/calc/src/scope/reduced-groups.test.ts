@@ -32,6 +32,7 @@ for (const [name, network] of Object.entries(NETWORKS))
     const labelsAfter = (...kvs: { key: KV["key"]; value?: unknown }[]): unknown => {
       index.apply(
         kvs.map(({ key, value }) => ({
+          key,
           path: formatKey(key),
           value: value as KV["value"],
           revision: "1",

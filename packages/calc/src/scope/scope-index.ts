@@ -3,7 +3,6 @@ import {
   formatKey,
   type Key,
   NAMESPACE_PROFILE_PREFIX,
-  parseKey,
   type PeerGroup,
   NETWORKING_ANNOTATION,
   type Policy,
@@ -18,12 +17,12 @@ import { makeLabelSet } from "../labels/label-set.ts";
 import { ProfileLabelIndex } from "../labels/profile-labels.ts";
 import { type GraphStats, StatsCollector } from "../passthrough/stats.ts";
 import { Dependencies } from "./dependencies.ts";
-import { PeerGrouper } from "./peer-grouper.ts";
+import { PeerGrouper, type WorkloadKV } from "./peer-grouper.ts";
 import { PeerIndex, type Selectable } from "./peer-index.ts";
 import { PolicyIndex } from "./policy-index.ts";
 import { ReducedGroups } from "./reduced-groups.ts";
 import { TAGS, tagsOf } from "./tags.ts";
-import { type Subscriber, type Topic, Topics, type TopicSpec } from "./topics.ts";
+import { type Subscriber, Topic, Topics, type TopicSpec } from "./topics.ts";
 
 /**
  * Total cost of the policy selectors, and separately of the rule selectors, that are matched exactly for one namespace.
@@ -32,9 +31,14 @@ import { type Subscriber, type Topic, Topics, type TopicSpec } from "./topics.ts
 const MAX_EXACT_SELECTORS = 128;
 const SCOPE_PATH = formatKey({ type: "Scope" });
 
+/** A KV with its parsed path. */
+interface KeyedKV extends KV {
+  readonly key: Key;
+}
+
 export interface ScopeIndexOptions {
   /** Called with the previous and the new KV of each workload endpoint that changes. */
-  readonly onWorkload?: (old: KV | undefined, next: KV) => void;
+  readonly onWorkload?: (old: KV | undefined, next: WorkloadKV) => void;
   /**
    * Returns true if the stream comes from Kubernetes. Only there does the absence of policy mean that every workload is
    * open: in other datastores, profiles can deny traffic too. Default: false.
@@ -68,7 +72,7 @@ export interface Subscription {
  */
 export class ScopeIndex {
   readonly #options: ScopeIndexOptions;
-  readonly #kvs = new Map<string, KV>();
+  readonly #kvs = new Map<string, KeyedKV>();
   readonly #pathsByTag = new Map<string, Set<string>>();
   readonly #profiles = new ProfileLabelIndex();
   readonly #stats = new StatsCollector(this.#profiles);
@@ -120,7 +124,7 @@ export class ScopeIndex {
   }
 
   subscribe(node: string, subscriber: Subscriber): Subscription {
-    const root = this.#topics.connect(subscriber);
+    const root = new Topic("");
     const request = ({ allPeers, namespaces }: ScopeRequest): void => {
       // Typha may have no endpoint for a static pod, so any policy of its namespace or of the cluster may select it.
       const policies = namespaces.length === 0 ? [] : ["", ...namespaces].map(TAGS.policies);
@@ -132,29 +136,29 @@ export class ScopeIndex {
         ...this.#dependencies.ofLocalEndpoint({ profile_ids }),
         this.#nodeTopic(node),
       ]);
+      if (!this.#requestedNamespaces.has(subscriber)) this.#topics.connect(subscriber, root);
       this.#requestedNamespaces.set(subscriber, namespaces);
       this.#topics.endRun();
       subscriber(this.#scopeKV(namespaces));
       this.#topics.settle();
     };
     const close = (): void => {
-      this.#requestedNamespaces.delete(subscriber);
-      this.#topics.disconnect(subscriber, root);
+      const isConnected = this.#requestedNamespaces.delete(subscriber);
+      if (isConnected) this.#topics.disconnect(subscriber, root);
     };
     return { request, close };
   }
 
   /** Applies valid KVs of the full stream, and calls the subscribers that they affect. The KVs are not copied. */
-  apply(kvs: readonly KV[]): void {
+  apply(kvs: readonly KeyedKV[]): void {
     for (const kv of kvs) this.#apply(kv);
   }
 
-  #apply(kv: KV): void {
-    const { path, value, revision } = kv;
-    const key = parseKey(path);
+  #apply(kv: KeyedKV): void {
+    const { key, path, value, revision } = kv;
     const old = this.#kvs.get(path);
     // The graph takes a profile's labels from its resource.
-    if (key === undefined || key.type === "ProfileLabels" || (old === undefined && value === undefined)) return;
+    if (key.type === "ProfileLabels" || (old === undefined && value === undefined)) return;
     if (old === undefined || value === undefined) this.#count(key, path, value !== undefined);
     const isEnforcedPolicy = key.type === "Policy" && !POLICY_KINDS[key.kind].staged;
     // Nodes fail closed before they receive the first policy, and until they have deleted the last one.
@@ -162,7 +166,7 @@ export class ScopeIndex {
       this.#enforcedPolicies++;
       this.#setAbsence(false);
     }
-    if (key.type === "WorkloadEndpoint") this.#regroup(old, kv);
+    if (key.type === "WorkloadEndpoint") this.#regroup(old, kv as WorkloadKV);
     // This precedes the change, so that a node gets a new peer together with the profile's old labels.
     if (key.type === "Resource" && key.kind === "Profile")
       this.#relabel(key.name, value as ProfileResource | undefined);
@@ -172,7 +176,7 @@ export class ScopeIndex {
     this.#refreshReduced(this.#reduced?.grow(before, after), revision);
     this.#topics.change([path], revision, () => {
       const oldTags = [...tagsOf(key, old?.value), ...this.#policies.tagsOf(path)];
-      setOrDelete(this.#kvs, path, value === undefined ? undefined : withoutUnreadMetadata(key, kv));
+      setOrDelete(this.#kvs, path, value === undefined ? undefined : withoutUnreadMetadata(kv));
       this.#match(key, path, value);
       this.#retag(path, oldTags, [...tagsOf(key, value), ...this.#policies.tagsOf(path)]);
     });
@@ -214,7 +218,8 @@ export class ScopeIndex {
     this.#reduced = reduced;
     const pathsOf = (tag: string): string[] => [...(this.#pathsByTag.get(tag) ?? [])];
     for (const path of [TAGS.everyNode, TAGS.services].flatMap(pathsOf)) {
-      const claims = claimsOf(must(parseKey(path), path), this.#kvs.get(path)?.value) ?? {};
+      const { key, value } = must(this.#kvs.get(path), path);
+      const claims = claimsOf(key, value) ?? {};
       reduced.countSelector(claims, 1);
       reduced.countNetworks(claims, 1);
     }
@@ -253,10 +258,11 @@ export class ScopeIndex {
    * Updates a workload's peer groups. This can be sent separately from the endpoint's update, because the workload's own
    * node ignores it in the groups, and other nodes see it only there.
    */
-  #regroup(old: KV | undefined, next: KV): void {
+  #regroup(old: KV | undefined, next: WorkloadKV): void {
     this.#options.onWorkload?.(old, next);
     const paths = this.#groups.update(old, next);
     const reducedPaths = this.#reduce(paths);
+    if (paths.length === 0) return;
     this.#topics.change([...paths, ...reducedPaths], next.revision, () => {
       for (const path of reducedPaths) this.#retagReduced(path);
       for (const path of paths) {
@@ -277,22 +283,24 @@ export class ScopeIndex {
   }
 
   #retag(path: string, oldTags: readonly string[], tags: readonly string[]): void {
-    for (const tag of new Set([...tags, ...oldTags])) {
-      if (tags.includes(tag)) addMember(this.#pathsByTag, tag, path);
-      else removeMember(this.#pathsByTag, tag, path);
+    for (const tag of tags) {
+      addMember(this.#pathsByTag, tag, path);
       const topic = this.#topics.find(tag);
-      if (topic === undefined) continue;
-      if (tags.includes(tag)) this.#include(topic, path);
-      else this.#topics.exclude(topic, path);
+      if (topic !== undefined) this.#include(topic, path);
+    }
+    for (const tag of oldTags) {
+      if (tags.includes(tag)) continue;
+      removeMember(this.#pathsByTag, tag, path);
+      const topic = this.#topics.find(tag);
+      if (topic !== undefined) this.#topics.exclude(topic, path);
     }
   }
 
   #include(topic: Topic, path: string): void {
-    const value = this.#kvs.get(path)?.value ?? this.#groups.identityAt(path) ?? this.#reduced?.kvAt(path)?.value;
-    if (value === undefined) return;
-    const key = must(parseKey(path), path);
-    const dependencies = this.#dependencies.of(key, value, topic.name);
-    this.#topics.include(topic, path, dependencies);
+    const kv = this.#kvs.get(path);
+    if (kv !== undefined) return this.#topics.include(topic, path, this.#dependencies.of(kv.key, kv.value, topic.name));
+    const group = this.#groups.identityAt(path) ?? (this.#reduced?.kvAt(path)?.value as PeerGroup | undefined);
+    if (group !== undefined) this.#topics.include(topic, path, this.#dependencies.ofPeer(group));
   }
 
   readonly #topicOf = (tag: string): TopicSpec => ({ name: tag, open: this.#fill });
@@ -311,7 +319,7 @@ export class ScopeIndex {
         for (const path of topic.members.keys()) this.#policies.setEndpoint(topic, path, undefined);
       };
     };
-    return { name: TAGS.endpoints(node), open };
+    return { name: TAGS.endpoints(node), isPrivate: true, open };
   }
 
   #count(key: Key, path: string, exists: boolean): void {
@@ -325,7 +333,8 @@ export class ScopeIndex {
 }
 
 /** Drops the metadata that agents do not read from a Node. UIDs do not compress, and every scope has all Nodes. */
-function withoutUnreadMetadata(key: Key, kv: KV): KV {
+function withoutUnreadMetadata(kv: KeyedKV): KeyedKV {
+  const { key } = kv;
   if (key.type !== "Resource" || key.kind !== "Node") return kv;
   const node = kv.value as Resource;
   const { name, labels } = node.metadata;

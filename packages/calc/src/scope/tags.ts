@@ -39,7 +39,7 @@ export function tagsOf(key: Key, value: unknown): string[] {
   if (key.type === "NetworkSet")
     return (value as NetworkSet).labels?.has(OVER_BUDGET_LABEL) ? [TAGS.overBudget(key.name.split("/")[0] ?? "")] : [];
   if (key.type !== "Resource") return [TAGS.everyNode];
-  if (key.kind === "Profile") return [];
+  if (key.kind === "Profile") return [TAGS.profile(key.name)];
   if (key.kind === "KubernetesService") return [TAGS.services];
   if (key.kind !== "KubernetesEndpointSlice") return [TAGS.everyNode];
   const service = serviceOfSlice(value as EndpointSliceResource);

@@ -12,6 +12,7 @@ const RETENTION_MS = 300_000;
 const MAX_RETAINED_TOPICS = 8;
 /** Subscribes to a large topic when its last subscriber disconnects, so that the topic is still open on a reconnect. */
 const KEEPER: Subscriber = () => {};
+const NOBODY: ReadonlySet<Subscriber> = new Set();
 const REGROUPING_PATH = formatKey({ type: "Regrouping" });
 const REGROUPING: KV = { path: REGROUPING_PATH, value: true, revision: "", updateType: "new" };
 const REGROUPED: KV = deletion(REGROUPING_PATH, "");
@@ -25,6 +26,8 @@ export type Subscriber = (part: StreamPart) => void;
 /** Describes a topic. Specs with the same name must describe the same topic. */
 export interface TopicSpec {
   readonly name: string;
+  /** True if other subscribers rarely need the topic. Its list of KVs is then neither divided nor kept. */
+  readonly isPrivate?: boolean;
   /** Fills a new topic. Returns a function to call when the topic is no longer used. */
   open(topic: Topic): (() => void) | undefined;
 }
@@ -35,6 +38,7 @@ export type Dependency = string | TopicSpec;
 /** A set of keys that subscribers receive together. Only {@link Topics} modifies it. Numbers are reference counts. */
 export class Topic {
   readonly name: string;
+  readonly isPrivate: boolean;
   /** The included keys, with their dependencies. */
   readonly members: Map<string, readonly Dependency[]> = new Map();
   /** The members, and the key paths that they depend on. */
@@ -44,10 +48,19 @@ export class Topic {
   parents = 0;
   /** Has the keys of `paths`. Created when the topic is first sent, unless it is small. */
   buckets: Buckets | undefined;
+  /** The KVs of a small topic, from when it is sent until one of its keys changes. */
+  list: readonly KV[] | undefined;
   onClose: (() => void) | undefined;
 
-  constructor(name: string) {
+  constructor(name: string, isPrivate = false) {
     this.name = name;
+    this.isPrivate = isPrivate;
+  }
+
+  /** Drops the cached lists that have a key. Returns the paths of the key's bucket, if the topic has buckets. */
+  invalidate(path: string): Set<string> | undefined {
+    this.list = undefined;
+    return this.buckets?.invalidate(path);
   }
 }
 
@@ -58,7 +71,7 @@ export class Topic {
  * Each change reaches a subscriber in three steps: what the new state depends on, the changed key, and the deletion of
  * what only the old state depended on. Only the middle step affects the subscriber's calculation graph.
  *
- * A long list of KVs, or one for many subscribers, goes to all of them as it is, although some may have a part of it.
+ * A list of KVs that is long, in a snapshot or for many subscribers is sent as it is, although some may have a part of it.
  * Repeating a current value has no effect, and is cheaper than comparing and encoding the list for each subscriber.
  *
  * Invariant: between changes, a subscriber has the current KV of exactly the paths of the topics that list it.
@@ -108,11 +121,12 @@ export class Topics {
     return this.#byName.get(name);
   }
 
-  /** Creates an empty root topic for a new subscriber. */
-  connect(subscriber: Subscriber): Topic {
-    const root = new Topic("");
-    root.subscribers.set(subscriber, 1);
-    return root;
+  /**
+   * Starts a stream with the snapshot of a root topic: the list of each topic below it, whole, so that Typha can encode
+   * a list once for all subscribers.
+   */
+  connect(subscriber: Subscriber, root: Topic): void {
+    this.#subscribe(subscriber, root, true);
   }
 
   /** Forgets a subscriber without sending it anything. */
@@ -202,7 +216,7 @@ export class Topics {
   link(parent: Topic, spec: TopicSpec): void {
     let child = this.#byName.get(spec.name);
     if (child === undefined) {
-      child = new Topic(spec.name);
+      child = new Topic(spec.name, spec.isPrivate);
       this.#byName.set(spec.name, child);
       child.onClose = spec.open(child);
     }
@@ -250,10 +264,12 @@ export class Topics {
   }
 
   /** Returns the subscribers that have a key, and drops the cached lists that contain it. */
-  #touch(path: string): Set<Subscriber> {
+  #touch(path: string): ReadonlySet<Subscriber> {
+    const topics = this.#byPath.get(path);
+    if (topics === undefined) return NOBODY;
     const audience = new Set<Subscriber>();
-    forEachIn(this.#byPath.get(path), (topic) => {
-      topic.buckets?.invalidate(path);
+    forEachIn(topics, (topic) => {
+      topic.invalidate(path);
       for (const subscriber of topic.subscribers.keys()) audience.add(subscriber);
     });
     return audience;
@@ -310,7 +326,7 @@ export class Topics {
 
   #addPath(topic: Topic, path: string): void {
     if (addCount(topic.paths, path, 1) > 1) return;
-    topic.buckets?.invalidate(path).add(path);
+    topic.invalidate(path)?.add(path);
     const kv = topic.subscribers.size === 0 ? undefined : this.#sendable(path);
     if (kv !== undefined) this.#extendRun(topic, true, kv);
     addToBag(this.#byPath, path, topic);
@@ -318,7 +334,7 @@ export class Topics {
 
   #removePath(topic: Topic, path: string): void {
     if (addCount(topic.paths, path, -1) > 0) return;
-    topic.buckets?.invalidate(path).delete(path);
+    topic.invalidate(path)?.delete(path);
     if (topic.subscribers.size > 0 && this.#sendable(path) !== undefined)
       this.#extendRun(topic, false, this.#deletionOf(path));
     removeFromBag(this.#byPath, path, topic);
@@ -333,20 +349,23 @@ export class Topics {
   #listsOf(topic: Topic): (readonly KV[])[] {
     const { buckets, paths } = topic;
     const kvAt = (path: string): KV | undefined => this.#sendable(path);
-    // Most topics are small and have one subscriber, so their buckets would only use memory.
-    if (paths.size <= this.#smallSize) return [existingKvs(paths.keys(), kvAt)];
+    if (topic.isPrivate) return [existingKvs(paths.keys(), kvAt)];
+    // Most topics are small, so their buckets would only use memory.
+    if (paths.size <= this.#smallSize) return [(topic.list ??= existingKvs(paths.keys(), kvAt))];
     const fits = buckets !== undefined && paths.size <= 2 * buckets.capacity;
     topic.buckets = fits ? buckets : new Buckets([...paths.keys()], this.#bucketSize);
     return topic.buckets.lists(kvAt);
   }
 
-  #subscribe(subscriber: Subscriber, topic: Topic): void {
+  #subscribe(subscriber: Subscriber, topic: Topic, isSnapshot = false): void {
     // A retained topic already has its reference.
     if (this.#unneeded.get(subscriber)?.delete(topic)) return;
     if (!topic.subscribers.has(subscriber)) {
       this.endRun();
-      for (const child of topic.children.keys()) this.#subscribe(subscriber, child);
-      for (const kvs of this.#listsOf(topic)) this.#send(subscriber, topic, kvs);
+      for (const child of topic.children.keys()) this.#subscribe(subscriber, child, isSnapshot);
+      for (const kvs of this.#listsOf(topic))
+        if (isSnapshot) subscriber(kvs);
+        else this.#send(subscriber, topic, kvs);
     }
     addCount(topic.subscribers, subscriber, 1);
   }

@@ -38,7 +38,7 @@ export class Snapshot {
     let root = this.root;
     let unsharedBytes = 0;
     for (const update of updates) {
-      const { path, value, revision } = update;
+      const { key, path, value, revision } = update;
       const position = locate(root, path);
       const lifetime = keepsLifetimes ? lifetimeOf(update) : undefined;
       const previous = position.entry?.source;
@@ -46,7 +46,7 @@ export class Snapshot {
       if (isSameValue && (value === undefined || sameValue(previous && lifetimeOf(previous), lifetime))) continue;
       const updateType = value === undefined ? "deleted" : position.entry === undefined ? "new" : "updated";
       const bytes = OBJECT_BYTES + heapBytes(path) + heapBytes(revision) + heapBytes(value);
-      const delta: Entry = { path, value, revision, updateType, bytes, source: lifetime && update, isSameValue };
+      const delta: Entry = { key, path, value, revision, updateType, bytes, source: lifetime && update, isSameValue };
       const entry = value === undefined ? undefined : delta;
       root = replace(position, entry);
       unsharedBytes += replacedBytes(position, entry) + (entry === undefined ? bytes : 0);

@@ -5,10 +5,12 @@
  * A subtree is unchanged as long as it is the same object, which lets the encoder cache frames per node. A B-tree or a
  * library's persistent map would need a second index for that.
  */
-import type { Update } from "@bulrush/model";
+import type { Key, Update } from "@bulrush/model";
 import type { KV } from "@bulrush/proto";
 
+/** The one record of a key that the cache, the scopes and the frames share. */
 export interface Entry extends KV {
+  readonly key: Key;
   /** Estimated heap size of this KV. */
   readonly bytes: number;
   /**

@@ -29,7 +29,7 @@ class Cluster {
     } as const;
     const value = addresses && { ipv4_nets: addresses.map((address) => `${address}/32`), uid_hash: uid };
     const source = { key, path: formatKey(key), value, createdAtMs: this.clock.nowMs() - ageMs } as Update;
-    this.feed.onWorkload(this.#pods.get(name), { ...source, source });
+    this.feed.onWorkload(this.#pods.get(name), { ...source, key, source });
     this.#pods.set(name, source);
   }
 }

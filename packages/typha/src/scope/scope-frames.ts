@@ -3,9 +3,10 @@
  * so that the cost of a change grows with the number of different scopes, and not with the number of nodes.
  */
 import { getOrInsert, pushAll } from "@bulrush/base";
+import type { StreamPart } from "@bulrush/calc";
 import { type AddressNotice, type KV, MAX_ADDRESS_NOTICES } from "@bulrush/proto";
 import { encodeInFrames, encodeSharedFrame, encodeSnapshotFrames } from "../cache/frames.ts";
-import { type Batch, countKVs, estimateFrameBytes } from "./batches.ts";
+import { type Batch, countKVs, estimateFrameBytes, toBatches } from "./batches.ts";
 
 /** A change with more KVs for a node is encoded as the node reads it, so that it does not delay the other nodes. */
 const MAX_EAGER_KVS = 256;
@@ -26,6 +27,8 @@ export interface LazyFrames {
   readonly length: number;
   encode(): readonly Buffer[];
 }
+
+type Frames = readonly (Buffer | LazyFrames)[];
 
 const snapshotFrames = new WeakMap<Batch, readonly Buffer[]>();
 
@@ -56,14 +59,26 @@ export class DeltaEncoder {
   readonly #innerFrames = new Map<Batch | string, LazyFrames>();
   /** The same for batches that end the change, whose last frame has a different sequence number. */
   readonly #finalFrames = new Map<Batch | string, LazyFrames>();
+  /** The last call of `encode`. Most nodes of a large audience get the same as the node before them. */
+  #last:
+    | { readonly parts: readonly StreamPart[]; readonly broadcast: readonly Buffer[]; readonly frames: Frames }
+    | undefined;
 
   constructor(header: DeltaHeader, maxMessageKVs: number) {
     this.#header = header;
     this.#maxMessageKVs = maxMessageKVs;
   }
 
-  /** Returns the frames of one node's batches. `endsChange` is false if a broadcast follows them. */
-  encode(batches: readonly Batch[], endsChange: boolean): (Buffer | LazyFrames)[] {
+  /** Returns the frames of one node's parts, followed by those of the broadcast, if there is one. */
+  encode(parts: readonly StreamPart[], broadcast: readonly Buffer[]): Frames {
+    const last = this.#last;
+    if (last?.broadcast === broadcast && hasSameItems(last.parts, parts)) return last.frames;
+    const frames = this.#encodeBatches(toBatches(parts), broadcast.length === 0).concat(broadcast);
+    this.#last = { parts, broadcast, frames };
+    return frames;
+  }
+
+  #encodeBatches(batches: readonly Batch[], endsChange: boolean): Frames {
     const isBulk = countKVs(batches) > MAX_EAGER_KVS;
     const lastIndex = batches.length - 1;
     const frames = batches.map((batch, index) => this.#sharedFrames(batch, endsChange && index === lastIndex, isBulk));
@@ -94,6 +109,10 @@ export class DeltaEncoder {
     if (fitsSnapshotFrames) return { length: estimateFrameBytes(batch), encode: () => snapshotFramesOf(batch) };
     return lazyDeltas(this.#header, batch, endsChange, this.#maxMessageKVs);
   }
+}
+
+function hasSameItems(a: readonly unknown[], b: readonly unknown[]): boolean {
+  return a.length === b.length && a.every((item, i) => item === b[i]);
 }
 
 function lazyDeltas(header: DeltaHeader, batch: Batch, endsChange: boolean, maxKVs: number): LazyFrames {

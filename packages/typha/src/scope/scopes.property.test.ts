@@ -1,8 +1,11 @@
-/** Compares a graph on a scoped stream with a graph on the full stream, after every KV of the scoped stream. */
+/**
+ * Compares a graph on a scoped stream with a graph on the full stream: after the assembled snapshot, as a client decodes
+ * it, and after every later KV.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must, seededRandom } from "@bulrush/base";
-import { type CalcGraphConfig, ScopeIndex, type Subscription } from "@bulrush/calc";
+import { type CalcGraphConfig, ScopeIndex, type StreamPart, type Subscription } from "@bulrush/calc";
 import {
   actualState,
   GraphHarness,
@@ -34,6 +37,7 @@ import {
 } from "@bulrush/model";
 import type { KV } from "@bulrush/proto";
 import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
+import { decodeSnapshot } from "../testing/decode-snapshot.ts";
 
 const SEQUENCES = IS_LONG ? 3000 : 15;
 const DEADLINE_MS = 1000;
@@ -167,20 +171,26 @@ function check(seed: number, order: (kvs: KV[]) => KV[], seen = new Set<string>(
       subscription: undefined as Subscription | undefined,
     };
   });
-  for (const { path, value, revision } of stream) {
+  for (const { key, path, value, revision } of stream) {
     for (const node of nodes) {
       if (node.subscription !== undefined && d.chance(0.97)) continue;
       node.subscription?.close();
+      let snapshot: StreamPart[] | undefined = [];
       node.subscription = index.subscribe(node.name, (part) => {
         if (!("path" in part)) seen.add(lists.has(part) ? "reused buckets" : "shared lists");
         lists.add(part);
-        node.received.push(...[part].flat());
+        if (snapshot !== undefined) snapshot.push(part);
+        else node.received.push(...[part].flat());
       });
       node.subscription.request(request);
+      const assembled = decodeSnapshot(snapshot);
+      snapshot = undefined;
+      const isRemote = ({ path }: KV) => path.includes("/workload/") && !path.includes(`/host/${node.name}/`);
+      assert.deepEqual(assembled.filter(isRemote), [], `seed ${seed}: remote endpoints in the snapshot`);
       node.scoped = node.createGraph();
-      assertSame(node.scoped.apply(node.received.splice(0)), node.expected, `seed ${seed}: snapshot of ${node.name}`);
+      assertSame(node.scoped.apply(assembled), node.expected, `seed ${seed}: snapshot of ${node.name}`);
     }
-    index.apply([{ path, value, revision, updateType: "unknown" }]);
+    index.apply([{ key, path, value, revision, updateType: "unknown" }]);
     if (d.chance(0.3)) {
       index.topics.prune((clockMs += d.pick([0, 100, 200_000])), 1);
       if (index.topics.pruneAtMs > clockMs && index.topics.pruneAtMs < Infinity) seen.add("retained topics");

@@ -1,4 +1,3 @@
-import { parseKey } from "@bulrush/model";
 import type { Breadcrumb } from "../cache/breadcrumb.ts";
 
 const results = new WeakMap<Breadcrumb, ReadonlySet<string> | undefined>();
@@ -10,10 +9,9 @@ const results = new WeakMap<Breadcrumb, ReadonlySet<string> | undefined>();
 export function churnedNodes(crumb: Breadcrumb): ReadonlySet<string> | undefined {
   if (results.has(crumb)) return results.get(crumb);
   let nodes: Set<string> | undefined = new Set();
-  for (const { path, isSameValue } of crumb.deltas) {
-    const key = parseKey(path);
-    if (key?.type === "WorkloadEndpoint") nodes?.add(key.hostname);
-    else if (!isSameValue && !(key?.type === "Resource" && key.kind === "KubernetesEndpointSlice")) nodes = undefined;
+  for (const { key, isSameValue } of crumb.deltas) {
+    if (key.type === "WorkloadEndpoint") nodes?.add(key.hostname);
+    else if (!isSameValue && !(key.type === "Resource" && key.kind === "KubernetesEndpointSlice")) nodes = undefined;
   }
   results.set(crumb, nodes);
   return nodes;
