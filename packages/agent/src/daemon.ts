@@ -1,6 +1,7 @@
 import { systemClock } from "@bulrush/base";
 import { releaseGarbage, tuneForStartup, tuneForSteadyState } from "@bulrush/base/heap";
 import { changedSettings, type FelixConfig } from "@bulrush/config";
+import { budgetFromEnvironment } from "@bulrush/datastore";
 import { trimNativeHeap } from "@bulrush/netlink";
 import {
   createLogger,
@@ -83,6 +84,7 @@ export async function runAgent(options: ProcessOptions): Promise<number> {
     // Open the log last, because a later failure would leak its file descriptor.
     create: ({ loaded }) => ({
       source: chooseSource({ config: loaded.values, env: options.env, clock, random: Math.random, logger }),
+      budget: budgetFromEnvironment(options.env),
       logger: openLog(PROGRAM, loaded, logger),
     }),
     onAttempt({ loaded }, problems) {
@@ -99,7 +101,7 @@ export async function runAgent(options: ProcessOptions): Promise<number> {
     shutdown.request({ reason: "ShadowMode changed", exitCode: EXIT_RESTART });
     return shutdown.done;
   }
-  const { source } = initial.resources;
+  const { source, budget } = initial.resources;
   const config = loaded.values;
   const log = liveLog(PROGRAM, logger, { log: initial.resources.logger, loaded });
   // Flush the log on abnormal exits too.
@@ -134,6 +136,7 @@ export async function runAgent(options: ProcessOptions): Promise<number> {
   shutdown.onStop("flow uploads", () => flows.stop());
 
   const agent = new Agent({
+    budget,
     ...context,
     ...components,
     source,

@@ -27,6 +27,7 @@ export { blockWorkloads, type WorkloadScope } from "./features/policy/startup-bl
 export { deleteTables, findHandOverTables, hasPolicyRules } from "./cleanup/hand-over.ts";
 export { type HostFirewallReport, inspectHostFirewall } from "./features/iptables/inspect-host-firewall.ts";
 export { enforcementRecord } from "./features/flow-recheck/first-install.ts";
+export { fallbackRules } from "./features/flow-recheck/enforced-policy.ts";
 export { takeoverRecord } from "./features/iptables/iptables-takeover.ts";
 export { renderRuleset } from "./features/policy/render-ruleset.ts";
 export type { DataplaneCounters, DataplaneStatus, EndpointStatus, FromDataplane } from "./api/status.ts";

@@ -116,12 +116,13 @@ export class LiveDataplane implements DataplaneHandle {
   explain(
     text: FlowText,
     lookups: ExplainedHost["lookups"],
+    rejected: ExplainedHost["rejected"] = { list: () => [], byDataplane: [] },
     pending: readonly Update[] = [],
     resolutions: readonly Resolution[] = [],
   ): HostExplanation {
     const settings = must(this.#settings, "the settings of a started dataplane");
     const report = this.#statuses.summary();
-    return explainOnHost(text, { state: this.#state, settings, report, lookups, pending, resolutions });
+    return explainOnHost(text, { state: this.#state, settings, report, lookups, rejected, pending, resolutions });
   }
 
   resolutions(): Promise<readonly Resolution[]> {

@@ -1,6 +1,6 @@
 /** Answers `bulrushctl explain` from one host's desired state, with what the agent knows to be in the way of it. */
-import { DataplaneState } from "@bulrush/calc";
-import type { DataplaneConfig, HostReport, Resolution } from "@bulrush/dataplane";
+import { DataplaneState, policyIdText, type Rejection } from "@bulrush/calc";
+import { type DataplaneConfig, fallbackRules, type HostReport, type Resolution } from "@bulrush/dataplane";
 import { parseAddress } from "@bulrush/ip";
 import { parseKey, type Update } from "@bulrush/model";
 import { problemText, type ToDataplane } from "@bulrush/proto";
@@ -15,7 +15,9 @@ import {
 } from "@bulrush/verdict";
 import type { CalcDriver } from "../pipeline/calc-driver.ts";
 import { replay } from "../pipeline/replay.ts";
+import { withRejections } from "./explain-rejected.ts";
 import { explainResolved, isAllowedByName } from "./explain-resolved.ts";
+import type { RejectedPolicies } from "./rejected-policies.ts";
 import { externalAddresses } from "./standalone-report.ts";
 import { type AgentVerdict, withProblems } from "./with-problems.ts";
 
@@ -36,13 +38,14 @@ export interface ExplainedHost {
   readonly pending: readonly Update[];
   /** The addresses that the local pods have resolved. */
   readonly resolutions: readonly Resolution[];
+  readonly rejected: Pick<RejectedPolicies, "list" | "byDataplane">;
 }
 
 /** Evaluates a flow between a local pod and any address. Returns a `problem` if it is invalid or names an unknown pod. */
 export function explainOnHost(text: FlowText, host: ExplainedHost): HostExplanation {
-  const { settings, lookups, pending, resolutions } = host;
+  const { settings, lookups, pending, resolutions, rejected } = host;
   const { phase, reason, problems, notices = [] } = host.report;
-  const state = withQualifiedHostEndpoints(host.state, settings);
+  const state = enforcedState(host.state, settings, rejected.byDataplane);
   const ends = knownEnds(state, pending);
   // The agent knows the backends of a Service only as far as a domain name rule needs them.
   const targets: FlowTargets = isAllowedByName(text, resolutions)
@@ -60,9 +63,10 @@ export function explainOnHost(text: FlowText, host: ExplainedHost): HostExplanat
   try {
     const canLearn = !problems.some(({ kind }) => kind === "DomainNamesUnavailable");
     const details = { ...lookups, whatIf: true, hostname: settings.FelixHostname, settingsOf: () => settings };
-    const verdict = explainResolved(state, parsed.flow, { resolutions, canLearn }, (flow, isResolved) =>
+    const explained = explainResolved(state, parsed.flow, { resolutions, canLearn }, (flow, isResolved) =>
       explainFlow(state, flow, { ...details, isResolved }),
     );
+    const verdict = withRejections(explained, state, parsed.flow, rejected.list(), lookups);
     const hosts = settings.standalone ? (verdict.hosts ?? []) : undefined;
     if (hosts?.length === 0 && !verdict.ingress && !verdict.egress && unprotected.length === 0)
       return {
@@ -94,14 +98,19 @@ export function explainOnHost(text: FlowText, host: ExplainedHost): HostExplanat
 }
 
 /**
- * Returns the state with host endpoint IDs of the form `node/name`, as flows and the graph of all hosts have them. A
- * standalone host has no Node that lists its addresses, so its endpoints also get those of their interfaces.
+ * Returns the state with the fallbacks that the kernel has for the policies that the dataplane rejected. The other
+ * stages of the agent have put theirs into the state already.
+ *
+ * Its host endpoint IDs have the form `node/name`, as flows and the graph of all hosts have them. A standalone host has
+ * no Node that lists its addresses, so its endpoints also get those of their interfaces.
  */
-function withQualifiedHostEndpoints(
+function enforcedState(
   state: DataplaneState,
   { FelixHostname, standalone }: DataplaneConfig,
+  rejections: readonly Rejection[],
 ): DataplaneState {
-  if (state.hostEndpoints.size === 0) return state;
+  if (state.hostEndpoints.size === 0 && rejections.length === 0) return state;
+  const rejected = new Set(rejections.map(policyIdText));
   const copy = new DataplaneState();
   const interfaces = standalone ? [...externalAddresses()] : [];
   const qualify = ({ id, endpoint }: Extract<ToDataplane, { msg: "HostEndpointUpdate" }>): ToDataplane => {
@@ -112,6 +121,17 @@ function withQualifiedHostEndpoints(
     };
     return { msg: "HostEndpointUpdate", id: `${FelixHostname}/${id}`, endpoint: { ...endpoint, ...expected } };
   };
-  for (const message of replay(state)) copy.apply(message.msg === "HostEndpointUpdate" ? qualify(message) : message);
+  for (const message of replay(state)) {
+    const isRejected = message.msg === "ActivePolicyUpdate" && rejected.has(policyIdText(message.id));
+    if (isRejected) copy.apply(withFallback(message));
+    else copy.apply(message.msg === "HostEndpointUpdate" ? qualify(message) : message);
+  }
   return copy;
+}
+
+function withFallback(message: Extract<ToDataplane, { msg: "ActivePolicyUpdate" }>): ToDataplane {
+  const { policy } = message;
+  const inbound_rules = fallbackRules(policy.inbound_rules);
+  const outbound_rules = fallbackRules(policy.outbound_rules);
+  return { ...message, policy: { ...policy, inbound_rules, outbound_rules } };
 }

@@ -30,6 +30,11 @@ export class RejectedPolicies {
     );
   }
 
+  /** The policies whose rules only the dataplane has replaced, so the desired state still has them as written. */
+  get byDataplane(): readonly Rejection[] {
+    return this.#current.dataplane;
+  }
+
   list(): Rejection[] {
     return Object.values(this.#current).flat();
   }

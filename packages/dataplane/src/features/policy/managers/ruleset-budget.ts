@@ -42,6 +42,8 @@ export class RulesetBudget {
   readonly #namespaces = new Map<string, Namespace>();
   #isDirty = false;
   #rejected: ReadonlySet<string> = new Set();
+  /** The cost of all namespaces at the last call to {@link settle}. */
+  #total = 0;
 
   constructor(limit: number) {
     this.#limit = limit;
@@ -70,7 +72,7 @@ export class RulesetBudget {
 
   /** Throws if the last call to {@link settle} rejected the policy. */
   check(policy: string): void {
-    if (this.#rejected.has(policy)) throw new Error(reasonFor(this.#limit));
+    if (this.#rejected.has(policy)) throw new Error(reasonFor(this.#total, this.#limit));
   }
 
   /** Decides which policies fit. Returns the policies that started or stopped being rejected. */
@@ -81,6 +83,7 @@ export class RulesetBudget {
       this.#namespaces.values(),
       (entry) => (entry.cost ??= admit(entry.policies, Infinity).spent),
     );
+    this.#total = costs.reduce((sum, cost) => sum + cost, 0);
     const share = fairShare(costs, this.#limit);
     const before = this.#rejected;
     this.#rejected = new Set(
@@ -131,8 +134,8 @@ export function overBudgetPolicies(policies: readonly PolicyUpdate[], limit: num
   return policies.filter(({ id }) => rejected.has(shortPolicyId(id)));
 }
 
-function reasonFor(limit: number): string {
-  return `The policies on this node exceed MaxRulesetCost (${limit}), and this namespace uses more than its share`;
+function reasonFor(total: number, limit: number): string {
+  return `The policies on this node exceed MaxRulesetCost (${limit}) with a cost of ${total}, and this namespace uses more than its share`;
 }
 
 function standalone({ sets, units }: Cost): number {
