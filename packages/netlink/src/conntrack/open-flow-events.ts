@@ -15,6 +15,8 @@ import type { ConntrackFlow } from "./flow.ts";
 const GROUPS = [1, 2];
 /** Holds the events of about 30,000 connections. The kernel allocates only what waits to be read. */
 const RECEIVE_BUFFER_BYTES = 32 * 1024 * 1024;
+/** An event has up to about 400 bytes, and its security context. */
+const EVENT_BYTES = 2048;
 const ICMP = 1;
 const TCP = 6;
 const ICMPV6 = 58;
@@ -80,6 +82,7 @@ export function openFlowEvents(options: FlowEventOptions): EventReader {
     protocol: NETLINK_NETFILTER,
     groups: 0,
     receiveBufferBytes: RECEIVE_BUFFER_BYTES,
+    datagramBytes: EVENT_BYTES,
     subscribe,
     onDatagram,
     onLost,

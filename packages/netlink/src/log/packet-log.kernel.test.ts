@@ -61,6 +61,19 @@ kernelTests(import.meta.filename, () => {
     });
   });
 
+  test("openPacketLog() passes on every packet in order, whatever the limit of a read", async () => {
+    const { packets, reader } = watch();
+    const ports = Array.from({ length: 23 }, (_, i) => (i % 3 === 0 ? 9 : 10));
+    for (const port of ports) await send("127.0.0.1", port);
+    const counts = [1, 2, 7, 0, 100, 100].map((limit) => reader.read(limit));
+    reader.close();
+    assert.deepEqual(counts, [1, 2, 7, 0, 13, 0]);
+    assert.deepEqual(
+      packets.map(({ destinationPort }) => destinationPort),
+      ports,
+    );
+  });
+
   test("openPacketLog() fails with EPERM until the group's current subscriber closes", () => {
     const first = watch();
     assert.throws(

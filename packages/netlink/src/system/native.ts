@@ -16,12 +16,16 @@ export interface Native {
   ): number;
   getsockopt(fd: number, level: number, option: number, value: Uint8Array, length: Uint8Array): number;
   recv(fd: number, buffer: Uint8Array, length: number, flags: number): number;
+  /** `headers` starts with an array of `struct mmsghdr`. */
+  recvmmsg(fd: number, headers: ArrayBufferLike, count: number, flags: number, timeout: null): number;
   sendto(fd: number, data: Uint8Array, length: number, flags: number, to: Uint8Array, toLength: number): number;
   setns(fd: number, type: number): number;
   /** Calls ioctl() with a `struct ifreq` whose `ifr_data` points to `data`, which the kernel may overwrite. */
   deviceIoctl(fd: number, request: number, device: { name: string; data: Uint8Array; padding: Uint8Array }): number;
   /** Returns the errno of this thread's most recent native call. */
   errno(): number;
+  /** Returns the address of a buffer's first byte. */
+  addressOf(buffer: ArrayBuffer): bigint;
 }
 
 let loaded: Native | undefined;
@@ -40,12 +44,14 @@ export function native(): Native {
     setProgram: libc.func("int setsockopt(int, int, int, const sock_fprog *, uint32_t)") as Native["setProgram"],
     getsockopt: libc.func("int getsockopt(int, int, int, void *, void *)") as Native["getsockopt"],
     recv: libc.func("int64_t recv(int, void *, uint64_t, int)") as unknown as Native["recv"],
+    recvmmsg: libc.func("int recvmmsg(int, void *, uint32_t, int, void *)") as Native["recvmmsg"],
     sendto: libc.func(
       "int64_t sendto(int, const void *, uint64_t, int, const void *, uint32_t)",
     ) as unknown as Native["sendto"],
     setns: libc.func("int setns(int, int)") as Native["setns"],
     deviceIoctl: libc.func("int ioctl(int, unsigned long, const ifreq *)") as Native["deviceIoctl"],
     errno: () => koffi.errno(),
+    addressOf: (buffer) => koffi.address(buffer),
   };
   return loaded;
 }

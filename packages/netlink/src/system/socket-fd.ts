@@ -16,9 +16,8 @@ export const SOCKET = {
   SO_SNDBUFFORCE: 32,
   SO_RCVBUFFORCE: 33,
   SO_MARK: 36,
+  MSG_DONTWAIT: 0x40,
 } as const;
-
-const MSG_DONTWAIT = 0x40;
 
 /**
  * Creates a socket in the calling thread's network namespace, where it stays even if the thread switches namespaces.
@@ -80,7 +79,7 @@ export function setReceiveTimeout(fd: number, timeoutMs: number): void {
 
 /** Receives a datagram without blocking, even on a blocking socket. Returns its length or a negative errno. */
 export function receiveNonBlocking(fd: number, buffer: Uint8Array): number {
-  const length = native().recv(fd, buffer, buffer.length, MSG_DONTWAIT);
+  const length = native().recv(fd, buffer, buffer.length, SOCKET.MSG_DONTWAIT);
   return length < 0 ? -native().errno() : length;
 }
 
