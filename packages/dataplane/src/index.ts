@@ -4,7 +4,7 @@ export { type DataplaneConfig, dataplaneConfig } from "./config/dataplane-config
 export { busiest, readRuleCounters, type RuleCounter } from "./features/policy/rule-counters.ts";
 export type { DriftItem, DriftReport } from "./api/drift-report.ts";
 export { statusDirectory } from "./features/endpoint-status/status-files.ts";
-export type { FlowBatch, ObservedFlow } from "./api/flow-record.ts";
+export { type FlowBatch, FlowBatchReader, type FlowCounts, type ObservedFlow } from "./api/flow-record.ts";
 export type {
   EndpointReport,
   HostReport,

@@ -103,12 +103,21 @@ function start({ directory = "", startMs = START, manager = new Manager(), setti
     const flow = { ...base, source: CLIENT, destination: DB, workload: "shop/db", firstMs: nowMs(), lastMs: nowMs() };
     recorder.onFlows({ flows: [{ ...flow, ...fields }], gaps: [] });
   };
+  let hasId = false;
+  /** Observes one connection, as a repeat unless it is the first. */
+  const observeRecurring = (): void => {
+    const times = { firstMs: nowMs(), lastMs: nowMs() };
+    const flow = { ...base, source: CLIENT, destination: DB, workload: "shop/db", ...times };
+    const repeats = Float64Array.of(0, flow.count, flow.answered, times.firstMs, times.lastMs);
+    recorder.onFlows(hasId ? { flows: [], repeats, gaps: [] } : { flows: [flow], ids: [0], gaps: [] });
+    hasId = true;
+  };
   /** Observes one connection per second. */
   const run = async (seconds: number): Promise<void> => {
     // Lets the upload with which the recorder starts go first.
     await setImmediate();
     for (let i = 0; i < seconds; i++) {
-      observe();
+      observeRecurring();
       await clock.advance(1000);
     }
   };
@@ -163,6 +172,20 @@ test("a busy node reports a continuing denial every 20 seconds, and states how o
   const bucketOf = (ms: number): number => Math.floor((ms + manager.clockOffsetMs) / 300_000);
   assert.ok(manager.flows.every(({ firstMs, lastMs }) => bucketOf(firstMs) === bucketOf(lastMs)));
   assert.ok(manager.flows.length < 400 * 6, "allowed repeats are summed");
+});
+
+test("a recurring flow's connections count in the buckets of the manager's clock", async () => {
+  const { manager, recorder, run } = start({ manager: Object.assign(new Manager(), { clockOffsetMs: 290_000 }) });
+  await run(5);
+  manager.mode = "down";
+  await run(400);
+  manager.mode = "up";
+  await recorder.stop();
+  const buckets = Map.groupBy(manager.flows, ({ lastMs }) => Math.floor((lastMs + 290_000 - START) / 300_000));
+  assert.deepEqual(
+    [...buckets.values()].map((flows) => flows.reduce((sum, { count }) => sum + count, 0)),
+    [10, 300, 95],
+  );
 });
 
 test("an idle agent covers every minute, except while recording is disabled", async () => {

@@ -1,3 +1,4 @@
+import { must } from "@bulrush/base";
 import type { FlowGap, RecordedFlow } from "@bulrush/proto/flows";
 
 /** The rule that logged a packet, as encoded in its NFLOG prefix. */
@@ -45,8 +46,57 @@ export interface ObservedFlow extends Omit<RecordedFlow, "source" | "destination
   readonly isOngoing?: true;
 }
 
-/** The flows and losses since the previous batch. */
+/** What differs between the reports of one flow. */
+export type FlowCounts = Pick<ObservedFlow, "count" | "answered" | "firstMs" | "lastMs">;
+
+/** The flows and losses since the previous batch. A {@link FlowBatchReader} must read every batch, in order. */
 export interface FlowBatch {
+  /** The flows that are reported whole. */
   readonly flows: readonly ObservedFlow[];
+  /**
+   * The ID by which later repeats refer to each of `flows`, if it has one. IDs are consecutive, and 0 cancels all
+   * earlier ones.
+   */
+  readonly ids?: readonly (number | undefined)[];
+  /** Further reports of flows that have an ID, as written by {@link pushRepeat}. */
+  readonly repeats?: Float64Array;
   readonly gaps: readonly Omit<FlowGap, "node">[];
+}
+
+/** A repeat is an ID and the fields of {@link FlowCounts}. */
+const REPEAT_FIELDS = 5;
+
+/** Appends a repeat to the numbers for `FlowBatch.repeats`. */
+export function pushRepeat(repeats: number[], id: number, { answered, count, firstMs, lastMs }: FlowCounts): void {
+  repeats.push(id, count, answered, firstMs, lastMs);
+}
+
+/** Resolves the repeats in a dataplane's batches. `Flow` is what the consumer derives from a whole flow, once. */
+export class FlowBatchReader<Flow> {
+  readonly #prepare: (flow: ObservedFlow) => Flow;
+  #byId: Flow[] = [];
+
+  constructor(prepare: (flow: ObservedFlow) => Flow) {
+    this.#prepare = prepare;
+  }
+
+  /** Calls `visit` for each whole flow and each repeat. */
+  read({ flows, ids, repeats }: FlowBatch, visit: (flow: Flow, counts: FlowCounts) => void): void {
+    for (const [index, observed] of flows.entries()) {
+      const flow = this.#prepare(observed);
+      const id = ids?.[index];
+      if (id === 0) this.#byId = [];
+      if (id !== undefined) this.#byId[id] = flow;
+      visit(flow, observed);
+    }
+    if (repeats === undefined) return;
+    for (let at = 0; at < repeats.length; at += REPEAT_FIELDS) {
+      const flow = must(this.#byId[repeats[at] ?? -1], "the flow of a repeat");
+      const count = repeats[at + 1] ?? 0;
+      const answered = repeats[at + 2] ?? 0;
+      const firstMs = repeats[at + 3] ?? 0;
+      const lastMs = repeats[at + 4] ?? 0;
+      visit(flow, { count, answered, firstMs, lastMs });
+    }
+  }
 }

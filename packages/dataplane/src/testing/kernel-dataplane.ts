@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { systemClock } from "@bulrush/base";
 import type { ToDataplane } from "@bulrush/proto";
 import { testRandom } from "@bulrush/testkit";
-import type { ObservedFlow } from "../api/flow-record.ts";
+import { FlowBatchReader, type ObservedFlow } from "../api/flow-record.ts";
 import type { DataplaneHandle } from "../api/handle.ts";
 import { openHostKernel } from "../kernel/host-kernel.ts";
 import type { Kernel } from "../kernel/kernel.ts";
@@ -47,6 +47,7 @@ export function startKernelDataplane(
     },
   };
   const flows: ObservedFlow[] = [];
+  const batches = new FlowBatchReader((flow) => flow);
   const warnings: string[] = [];
   let status: DataplaneStatus | undefined;
   let sequence = 0;
@@ -64,7 +65,7 @@ export function startKernelDataplane(
       onStatus: (next) => {
         status = next;
       },
-      onFlows: (batch) => flows.push(...batch.flows),
+      onFlows: (batch) => batches.read(batch, (flow, counts) => flows.push({ ...flow, ...counts })),
       onLog: (level, message) => void (level === "warn" && warnings.push(message)),
       onFatal: (error) => {
         fatal.reject(error);

@@ -7,11 +7,11 @@ import type { MessageWriter } from "../message/message-writer.ts";
 import { writeNfgen } from "../message/nfgen.ts";
 import { NetlinkSocket } from "../socket/netlink-socket.ts";
 import type { ConntrackFlow } from "./flow.ts";
-import { openConntrack } from "./open-conntrack.ts";
+import { dumpFlows, openConntrack } from "./open-conntrack.ts";
 
 const CT_NEW = 1 << 8;
 /** Conntrack attribute types (linux/netfilter/nfnetlink_conntrack.h). */
-const CTA = { TUPLE_ORIG: 1, TUPLE_REPLY: 2, TIMEOUT: 7, MARK: 8, ZONE: 18 };
+const CTA = { TUPLE_ORIG: 1, TUPLE_REPLY: 2, PROTOINFO: 4, TIMEOUT: 7, MARK: 8, ZONE: 18 };
 
 /** Inserts a UDP conntrack entry, as the flow's first packet would. */
 function addFlow(
@@ -148,6 +148,35 @@ kernelTests(import.meta.filename, () => {
         },
       );
     });
+
+  test("dumpFlows() can skip the TCP connections that are closed, and only those", () => {
+    const { socket } = seedFlows();
+    const [from, to] = [parse("10.0.0.8"), parse("10.0.0.9")];
+    // Values of enum tcp_conntrack. Each is also its entry's destination port.
+    const [established, finWait, timeWait, close] = [3, 4, 7, 8];
+    for (const state of [established, finWait, timeWait, close])
+      socket.request("Add flow", CT_NEW, NLM_F.CREATE | NLM_F.EXCL, (writer) => {
+        const ports = (source: number, destination: number) => () => {
+          writer.attrU8(1, 6);
+          writer.attrU16be(2, source);
+          writer.attrU16be(3, destination);
+        };
+        writeNfgen(writer, 2);
+        writeTupleWith(writer, CTA.TUPLE_ORIG, from, to, ports(1000, state));
+        writeTupleWith(writer, CTA.TUPLE_REPLY, to, from, ports(state, 1000));
+        writer.attrU32be(CTA.TIMEOUT, 600);
+        const info = writer.nest(CTA.PROTOINFO);
+        const tcp = writer.nest(1);
+        writer.attrU8(1, state);
+        writer.endNest(tcp);
+        writer.endNest(info);
+      });
+    const portsOf = (skipsClosed: boolean) =>
+      new Set([...dumpFlows({ skipsClosed })].flatMap((flow) => flow?.original.destinationPort ?? []));
+    const open = [established, finWait, 53, 54, 55, 56, 57];
+    assert.deepEqual(portsOf(true), new Set(open));
+    assert.deepEqual(portsOf(false), new Set([...open, timeWait, close]));
+  });
 
   test("forEachFlow() visits the flows of both families whose mark has every bit of the mask", () => {
     const { socket } = seedFlows();

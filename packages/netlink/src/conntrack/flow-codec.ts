@@ -91,15 +91,25 @@ export function decodeFlow(message: MessageReader): ConntrackFlow | undefined {
   };
   const tcp = child(bytes, find(bytes, start, end, CTA.PROTOINFO), CTA_PROTOINFO_TCP);
   if (tcp === undefined) return flow;
-  const state = integer(bytes, child(bytes, tcp, CTA_TCP.STATE), 1);
   const flags = integer(bytes, child(bytes, tcp, CTA_TCP.FLAGS_ORIGINAL), 1) ?? TCP_FLAG.BE_LIBERAL;
   flow.tcp = {
     // Conntrack sets BE_LIBERAL when it picks up a connection midway. Flow offload sets it too, but only a SYN can
     // carry the window scale.
     sawHandshake: (flags & TCP_FLAG.BE_LIBERAL) === 0 || (flags & TCP_FLAG.WINDOW_SCALE) !== 0,
-    isClosed: state === TCP_STATE.TIME_WAIT || state === TCP_STATE.CLOSE,
+    isClosed: hasClosedState(bytes, tcp),
   };
   return flow;
+}
+
+/** Returns whether an entry is a TCP connection that was reset, or closed by both ends. Throws NETLINK_MALFORMED. */
+export function isClosedFlow({ bodyEnd, bodyStart, bytes }: MessageReader): boolean {
+  const info = find(bytes, bodyStart + NFGEN_BYTES, bodyEnd, CTA.PROTOINFO);
+  return hasClosedState(bytes, child(bytes, info, CTA_PROTOINFO_TCP));
+}
+
+function hasClosedState(bytes: Uint8Array, tcp: number | undefined): boolean {
+  const state = integer(bytes, child(bytes, tcp, CTA_TCP.STATE), 1);
+  return state === TCP_STATE.TIME_WAIT || state === TCP_STATE.CLOSE;
 }
 
 /** The source address of each direction of a flow. */

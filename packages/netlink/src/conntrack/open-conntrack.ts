@@ -8,7 +8,15 @@ import { NFGEN_BYTES, writeNfgen } from "../message/nfgen.ts";
 import { AF_UNSPEC } from "../route/constants.ts";
 import { kernelFamily } from "../route/text-codec.ts";
 import { NetlinkSocket } from "../socket/netlink-socket.ts";
-import { CTA, decodeEnds, decodeFlow, type ConntrackSources, type ConntrackFilter, writeFilter } from "./flow-codec.ts";
+import {
+  CTA,
+  decodeEnds,
+  decodeFlow,
+  type ConntrackSources,
+  type ConntrackFilter,
+  isClosedFlow,
+  writeFilter,
+} from "./flow-codec.ts";
 import type { ConntrackConnection, ConntrackFlow, FlowEntry } from "./flow.ts";
 
 /** ctnetlink message types: the high byte is the nfnetlink subsystem (1) and the low byte is the command. */
@@ -38,12 +46,20 @@ export function openConntrack(options: ConntrackOptions = {}): ConntrackConnecti
 }
 
 /**
- * Lists all IPv4 and IPv6 flows of the current network namespace, reading 32 KiB at a time. The caller must finish the
- * iterator or call its `return`. Throws a NetlinkError.
+ * Lists all IPv4 and IPv6 flows of the current network namespace, reading 32 KiB at a time. After each read, it also
+ * yields `undefined`, so that the caller can pause. The caller must finish the iterator or call its `return`. Throws a
+ * NetlinkError.
+ *
+ * @param options `skipsClosed` omits closed TCP connections, which are most of a busy node's table, without decoding them.
  */
-export function* dumpFlows(): Generator<ConntrackFlow> {
+export function* dumpFlows(options: { readonly skipsClosed?: boolean } = {}): Generator<ConntrackFlow | undefined> {
   using socket = closing(NetlinkSocket.open(NETLINK_NETFILTER, {}));
-  for (const part of socket.dumpInParts("List flows", CT_GET, dumpRequest(AF_UNSPEC), decodeFlow)) yield* part;
+  const decode = (message: MessageReader): ConntrackFlow | undefined =>
+    options.skipsClosed === true && isClosedFlow(message) ? undefined : decodeFlow(message);
+  for (const part of socket.dumpInParts("List flows", CT_GET, dumpRequest(AF_UNSPEC), decode)) {
+    yield* part;
+    yield undefined;
+  }
 }
 
 /** Creates a conntrack connection that owns the sockets that `openSocket` returns. */

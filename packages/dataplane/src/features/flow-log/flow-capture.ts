@@ -2,31 +2,36 @@ import { type CancelTimer, messageOf } from "@bulrush/base";
 import type { EventReader, ConntrackFlow } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
 import { BUCKET_MS, floorTo } from "@bulrush/proto/flows";
-import type { FlowBatch, ObservedFlow } from "../../api/flow-record.ts";
+import type { FlowBatch } from "../../api/flow-record.ts";
 import type { Host } from "../../core/reconciler.ts";
 import type { FlowSockets, Kernel } from "../../kernel/kernel.ts";
+import { BatchWriter } from "./batch-writer.ts";
 import { FlowJudge, type JudgeOptions } from "./flow-judge.ts";
 import { FlowWindow } from "./flow-window.ts";
 import { LocalPods } from "./local-pods.ts";
-import { addressAt, FIRST_UNPRIVILEGED_PORT, isTranslated, packetKey, type Tally, toObservedFlow } from "./tally.ts";
+import { addressAt, FIRST_UNPRIVILEGED_PORT, isTranslated, packetKey, type Tally, type TallyPart } from "./tally.ts";
 
 // Pacing. The capture shares its thread with enforcement, so it works in short slices.
 
 /** Connections are summed for this long before they are reported. */
 const WINDOW_MS = 1000;
-/** The pause after a poll that found at most one chunk of events, that found more, and that could not read them all. */
+/** The pause after a poll that had at most one chunk of work, that had more, and that could not read all events. */
 const POLL_MS = { idle: 250, busy: 50, behind: 0 } as const;
 /** The time after which a poll lets other work run. It is checked after each chunk of events. */
 const SLICE_MS = 3;
 const CHUNK_EVENTS = 32;
-/** The most flows that one slice reports. */
-const BATCH_FLOWS = 250;
+/** The work of a known flow's event, relative to that of any other event. */
+const KNOWN_EVENT_WORK = 1 / 32;
+/** A poll that finds the buffer for conntrack events this full is busy, however little work the events are. */
+const BUSY_BUFFER_SHARE = 1 / 8;
+/** The most whole flows, and the most tallies, that one slice reports. */
+const BATCH = { flows: 250, tallies: 2000 } as const;
 
 // Attribution. An event has only addresses, so it must be matched with the pod that had them at the time.
 
 /** The most time to spend on waiting events when a pod gains or loses an address, and at a stop. */
 const DRAIN_MS = { handover: 20, stop: 500 } as const;
-/** A handover reads this many events whatever the time, which a busy host may have spent on other processes. */
+/** A handover does the work of this many events whatever the time, which a busy host may have spent on other processes. */
 const HANDOVER_EVENTS = 256;
 /** How long the flows of an unknown local address wait for its endpoint, and how many may wait. */
 export const WAIT_MS = 15_000;
@@ -50,7 +55,6 @@ const DUMP_FLOWS = 1000;
 const EVENTS_SYSCTL = "net/netfilter/nf_conntrack_events";
 /** IPS_SEEN_REPLY (enum ip_conntrack_status). */
 const SEEN_REPLY = 2;
-const ENDS = ["source", "destination"] as const;
 
 /** A subscription to kernel events. It is opened again after a failure. */
 export interface KernelSubscription {
@@ -72,15 +76,15 @@ interface CaptureOptions extends JudgeOptions, Pick<Host, "log"> {
   readonly isUnknownPod?: (address: string) => boolean;
   /** Called for each new tally, and again when a waiting tally gets its pod. */
   readonly onTally?: (tally: Tally) => void;
-  /** Converts a tally to the flows to report. */
-  readonly report?: (tally: Tally) => ObservedFlow[];
+  /** Divides a tally's connections among their domain names. Each part is reported as a flow. */
+  readonly split?: (tally: Tally) => readonly TallyPart[];
   readonly onFlows: (batch: FlowBatch) => void;
 }
 
 /**
  * Reports the connections of the local pods and the host.
  *
- *     conntrack events, other sources ─┬─> FlowWindow ──each second──> outbox ──> onFlows
+ *     conntrack events, other sources ─┬─> FlowWindow ──each second──> outbox ──> BatchWriter ──> onFlows
  *     conntrack dump ──────────────────┘       │   └──> waiting for an endpoint ──^
  *                                     LocalPods, FlowJudge
  *
@@ -92,6 +96,7 @@ export class FlowCapture {
   readonly judge: FlowJudge;
   readonly window: FlowWindow;
   readonly #options: CaptureOptions;
+  readonly #writer = new BatchWriter((address) => this.judge.evaluator.localAddresses.has(address));
   readonly #sources: readonly KernelSubscription[];
   /** Whether each host endpoint has untracked policy. */
   readonly #hostEndpoints = new Map<string, boolean>();
@@ -102,7 +107,7 @@ export class FlowCapture {
   #outbox: Tally[] = [];
   /** The tallies of local addresses that have no endpoint yet. */
   #waiting: Tally[] = [];
-  #dump: { readonly flows: Generator<ConntrackFlow>; readonly includesClosed: boolean } | undefined;
+  #dump: Generator<ConntrackFlow | undefined> | undefined;
   /** The monotonic times at which each periodic task last ran. */
   readonly #lastMs = { close: -Infinity, open: -Infinity, dump: -Infinity };
   #dumpedInWindow = 0;
@@ -158,13 +163,13 @@ export class FlowCapture {
     this.#cancel();
     this.#cancel = undefined;
     this.#guard(() => {
-      if (this.judge.refresh()) this.#closeWindow();
+      this.#refresh();
       if (this.#read(DRAIN_MS.stop) === "behind") this.#addGap("lost-events", "The agent stopped with unread events");
       this.#closeWindow();
       do this.#send();
       while (this.#outbox.length > 0);
     });
-    this.#dump?.flows.return(undefined);
+    this.#dump?.return(undefined);
     for (const { reader } of this.#sources) reader?.close();
   }
 
@@ -178,7 +183,7 @@ export class FlowCapture {
   /** Does one slice of work, and returns the delay until the next. */
   #poll(): number {
     const nowMs = this.#options.clock.monotonicMs();
-    if (this.judge.refresh()) this.#closeWindow();
+    this.#refresh();
     if (this.#outbox.length > 0) {
       this.#send();
       return 0;
@@ -196,17 +201,26 @@ export class FlowCapture {
     return this.#outbox.length > 0 ? 0 : delayMs;
   }
 
+  /** Begins a new policy revision, if one is due. Call it before reading events, whose pods may have changed. */
+  #refresh(): void {
+    if (!this.judge.refresh()) return;
+    this.#writer.forget();
+    this.#closeWindow({ endsRevision: true });
+  }
+
   /**
-   * Reads `minEvents`, and more until about `limitMs` have passed. Returns "behind" if events may be left, and otherwise
-   * whether there were few or many.
+   * Reads events for `minWork`, and more until about `limitMs` have passed. Returns "behind" if events may be left, and
+   * otherwise whether there were few or many.
    */
-  #read(limitMs: number, minEvents = 0): keyof typeof POLL_MS {
+  #read(limitMs: number, minWork = 0): keyof typeof POLL_MS {
     const { clock } = this.#options;
     const endMs = clock.monotonicMs() + limitMs;
     const wasBehind = this.#period.fromMs < this.#period.toMs;
     this.#period.toMs = clock.nowMs();
     if (this.window.contested.size > 0) this.#addGap("lost-events", "A pod was deleted before its events were read");
+    const knownBefore = this.window.knownEvents;
     let events = 0;
+    let work = 0;
     for (let hasMore = true; hasMore; ) {
       hasMore = false;
       for (const { reader } of this.#sources) {
@@ -217,27 +231,30 @@ export class FlowCapture {
         hasMore ||= count > 0;
         events += count;
       }
-      if (hasMore && events >= minEvents && clock.monotonicMs() >= endMs) return "behind";
+      const known = this.window.knownEvents - knownBefore;
+      work = events - known + known * KNOWN_EVENT_WORK;
+      if (hasMore && work >= minWork && clock.monotonicMs() >= endMs) return "behind";
     }
     this.window.contested.clear();
     this.#period.fromMs = this.#period.toMs;
-    return wasBehind || events > CHUNK_EVENTS ? "busy" : "idle";
+    const capacity = this.#sources[0]?.reader?.capacity ?? Infinity;
+    return wasBehind || work > CHUNK_EVENTS || events > capacity * BUSY_BUFFER_SHARE ? "busy" : "idle";
   }
 
   /** Events carry no time, so those that wait must be read while their pod still has its address and its policies. */
   #beforeRelease(addresses: readonly string[]): void {
     if (this.#cancel === undefined) return;
     this.#hasDrained ??= this.#guard(() => {
-      if (this.judge.refresh()) this.#closeWindow();
+      this.#refresh();
       return this.#read(DRAIN_MS.handover, HANDOVER_EVENTS) !== "behind";
     });
     if (this.#hasDrained !== true) for (const address of addresses) this.window.contested.add(address);
   }
 
-  #closeWindow(): void {
+  #closeWindow({ endsRevision = false } = {}): void {
     const { clock } = this.#options;
     const nowMs = clock.nowMs();
-    const tallies = [...this.#waiting.splice(0), ...this.window.close()];
+    const tallies = this.#waiting.splice(0).concat(this.window.close(endsRevision));
     this.#lastMs.close = clock.monotonicMs();
     this.#dumpedInWindow = 0;
     for (const tally of tallies) {
@@ -276,19 +293,25 @@ export class FlowCapture {
   }
 
   #send(): void {
-    const { report = toObservedFlow } = this.#options;
-    const withHostEnds = (flow: ObservedFlow): ObservedFlow => {
-      const hostEnds = ENDS.filter((end) => this.judge.evaluator.localAddresses.has(flow[end]));
-      return hostEnds.length > 0 ? { ...flow, hostEnds } : flow;
-    };
-    const flows = this.#outbox.splice(0, BATCH_FLOWS).flatMap((tally) => report(tally));
-    this.#emit(flows.map(withHostEnds));
+    const { split = (tally) => [tally] } = this.#options;
+    let taken = 0;
+    try {
+      for (const tally of this.#outbox) {
+        if (taken >= BATCH.tallies || this.#writer.wholeFlows >= BATCH.flows) break;
+        taken++;
+        for (const part of split(tally)) this.#writer.add(tally, part);
+      }
+    } finally {
+      this.#outbox.splice(0, taken);
+    }
+    this.#emit();
   }
 
-  #emit(flows: readonly ObservedFlow[]): void {
+  #emit(): void {
     const gaps = [...this.#gaps.values()];
     this.#gaps.clear();
-    if (flows.length > 0 || gaps.length > 0) this.#options.onFlows({ flows, gaps });
+    const batch = this.#writer.take(gaps);
+    if (batch !== undefined) this.#options.onFlows(batch);
   }
 
   /** Reads a slice of the conntrack table, if a dump is due. Returns false if there was nothing to do. */
@@ -299,7 +322,7 @@ export class FlowCapture {
       const intervalMs = isUrgent ? MIN_DUMP_INTERVAL_MS : this.#dumpIntervalMs;
       if (nowMs - this.#lastMs.dump < intervalMs) return false;
       this.#dumpedBucketMs = bucketMs;
-      this.#dump = { flows: this.#options.kernel.dumpFlows(), includesClosed: this.#hasLostEvents };
+      this.#dump = this.#options.kernel.dumpFlows({ skipsClosed: !this.#hasLostEvents });
       this.#lastMs.dump = nowMs;
       this.#hasLostEvents = false;
       this.#dumpIntervalMs = Math.min(2 * this.#dumpIntervalMs, 2 * BUCKET_MS);
@@ -307,12 +330,11 @@ export class FlowCapture {
       return true;
     }
     if (this.#dumpedInWindow >= DUMP_FLOWS || !this.judge.hasTime("answered", 0.25)) return false;
-    const { flows, includesClosed } = this.#dump;
     const sizeBefore = this.window.size;
     for (let i = 0; i < DUMP_FLOWS && this.#dump !== undefined; i++) {
-      const next = flows.next();
+      const next = this.#dump.next();
       if (next.done) this.#dump = undefined;
-      else if (includesClosed || next.value.tcp?.isClosed !== true) this.#addOngoing(next.value);
+      else if (next.value !== undefined) this.#addOngoing(next.value);
       if (this.#options.clock.monotonicMs() - nowMs >= SLICE_MS) break;
     }
     this.#dumpedInWindow += this.window.size - sizeBefore;
@@ -391,7 +413,7 @@ export class FlowCapture {
       return work();
     } catch (error) {
       this.#addGap("lost-events", `Failed to read flows: ${messageOf(error)}`);
-      this.#emit([]);
+      this.#emit();
       return undefined;
     }
   }

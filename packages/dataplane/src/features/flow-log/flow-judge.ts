@@ -105,11 +105,15 @@ export class FlowJudge {
     return this.#spent[kind] < BUDGET_MS * share;
   }
 
+  /** Returns whether the verdicts for a tally's key are cached, which shows that its flow has occurred before. */
+  hasDecided(key: string): boolean {
+    return this.#cache.has(key);
+  }
+
   /** Returns `undefined` for a connection beyond the budget. Throws a NetlinkError if a route lookup fails. */
   decide(tally: Tally): Verdicts | undefined {
     const { clock } = this.#options;
-    const { answered, direction, flow, origin } = tally;
-    const key = direction + tally.key;
+    const { answered, flow, key, origin } = tally;
     const cached = this.#cache.get(key);
     if (cached !== undefined) return cached.verdicts;
     const kind = answered > 0 ? "answered" : "other";

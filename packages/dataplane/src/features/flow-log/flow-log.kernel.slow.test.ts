@@ -122,6 +122,37 @@ kernelTests(import.meta.filename, () => {
     );
   });
 
+  it("counts recurring flows exactly across windows, a reused address and a stop", options, async (t) => {
+    const dataplane = startKernelDataplane();
+    let stopped: Promise<void> | undefined;
+    const stop = () => (stopped ??= dataplane.stop());
+    t.after(stop);
+    const counted = () =>
+      totals(
+        dataplane.flows.filter(({ isOngoing }) => !isOngoing),
+        (flow) => [flow.workload, flow.destination],
+      );
+    const connect = async (times: number): Promise<void> => {
+      for (let i = 0; i < times; i++) for (const address of [B, "fd07::2"]) await lab.connect("a", address, 80);
+    };
+    await dataplane.send(...PODS, IN_SYNC);
+    for (const total of [20, 40]) {
+      await connect(20);
+      await waitFor("the window is reported", () => counted()["default/a fd07::2"] === `${total}/${total}`);
+    }
+    await connect(5);
+    const { endpoint, id } = pod("b", 3);
+    await dataplane.send({ msg: "WorkloadEndpointRemove", id }, workload("next", endpoint));
+    await connect(3);
+    await stop();
+    assert.deepEqual(counted(), {
+      [`default/a ${B}`]: "48/48",
+      "default/a fd07::2": "48/48",
+      [`default/b ${B}`]: "45/45",
+      [`default/next ${B}`]: "3/3",
+    });
+  });
+
   it("names built-in drops at their real sender, and counts them across rule changes", options, async (t) => {
     const send = (from: string, sourcePort: number, port: number) => {
       const header = Buffer.from([sourcePort >> 8, sourcePort, port >> 8, port, 0, 8, 0, 0]);

@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { addCount } from "@bulrush/base";
 import type { EventReader, ConntrackFlow } from "@bulrush/netlink";
 import { NFT_ERROR_CODES, NftError } from "@bulrush/nftables";
 import { describeOperation } from "@bulrush/nftables/testing";
 import type { ToDataplane } from "@bulrush/proto";
 import { BUCKET_MS } from "@bulrush/proto/flows";
+import { FlowBatchReader, type ObservedFlow } from "../../api/flow-record.ts";
 import { testConfig } from "../../testing/config.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
 import { hostEndpoint, IN_SYNC, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
@@ -40,8 +42,8 @@ async function start({ isLogTaken = (): boolean => false } = {}) {
   const events: ((options: Parameters<FlowSockets["openFlowEvents"]>[0]) => void)[] = [];
   const packets: ((options: Parameters<FlowSockets["openPacketLog"]>[0]) => void)[] = [];
   host.flowSockets = {
-    *dumpFlows() {
-      yield* host.flows.tracked;
+    *dumpFlows({ skipsClosed = false } = {}) {
+      yield* host.flows.tracked.filter(({ tcp }) => !(skipsClosed && tcp?.isClosed));
     },
     openFlowEvents: (options) => readerOf(events, options),
     openPacketLog(options) {
@@ -55,16 +57,36 @@ async function start({ isLogTaken = (): boolean => false } = {}) {
   host.routes.putRoute({ destination: "0.0.0.0/0", device: 2 });
   const dataplane = host.start({ FlowLogsLocalReporter: "Enabled" });
   await host.send(dataplane, ...STATE, IN_SYNC);
-  const connect = (flow: ConntrackFlow, isAnswered = true): void => {
-    events.push(({ onEvent }) => onEvent(JSON.stringify(flow), 1, 0, () => flow));
-    if (isAnswered) events.push(({ onEvent }) => onEvent(JSON.stringify(flow), 0, 1, () => flow));
+  const work = { decoded: 0, wholeFlows: 0 };
+  const raise = (flow: ConntrackFlow, opened: 0 | 1, answered: 0 | 1): void => {
+    const decode = () => {
+      work.decoded++;
+      return flow;
+    };
+    events.push(({ onEvent }) => onEvent(JSON.stringify(flow), opened, answered, decode));
   };
+  const connect = (flow: ConntrackFlow, isAnswered = true): void => {
+    raise(flow, 1, 0);
+    if (isAnswered) raise(flow, 0, 1);
+  };
+  const reader = new FlowBatchReader((flow) => {
+    work.wholeFlows++;
+    return flow;
+  });
   const collect = async (durationMs = 2000) => {
     await host.clock.advance(durationMs);
     const batches = host.flowBatches.splice(0);
-    return { flows: batches.flatMap(({ flows }) => flows), gaps: batches.flatMap(({ gaps }) => gaps) };
+    const flows: ObservedFlow[] = [];
+    for (const batch of batches) reader.read(batch, (flow, counts) => flows.push({ ...flow, ...counts }));
+    return { flows, gaps: batches.flatMap(({ gaps }) => gaps) };
   };
-  return { host, dataplane, events, packets, connect, collect };
+  /** Repeats flows until they are known. */
+  const establish = async (...flows: ConntrackFlow[]): Promise<void> => {
+    await collect();
+    for (const flow of [...flows, ...flows]) connect(flow);
+    await collect();
+  };
+  return { host, dataplane, events, packets, work, raise, connect, collect, establish };
 }
 
 test("a port scan displaces neither the victim's answered flows nor those of other peers and namespaces", async () => {
@@ -245,6 +267,107 @@ for (const [title, backlog, expected, gap] of [
     const names = [...flows, ...(await collect()).flows].map((flow) => `${flow.workload?.split("/")[1]} ${flow.port}`);
     assert.deepEqual([names, gaps[0]?.kind], [expected, gap]);
   });
+
+test("a recurring flow is neither decoded nor described again, and each window has its counts and times", async () => {
+  const { collect, connect, host, raise, work } = await start();
+  const flow = tcp(OTHER_POD, POD, 80);
+  await collect();
+  for (let i = 0; i < 2; i++) {
+    connect(flow);
+    await collect();
+  }
+  const before = { ...work };
+  for (const [count, answered] of [
+    [3, 3],
+    [1, 0],
+    [0, 1],
+  ] as const) {
+    const sentMs = host.clock.nowMs();
+    for (let i = 0; i < count; i++) raise(flow, 1, 0);
+    for (let i = 0; i < answered; i++) raise(flow, 0, 1);
+    const { flows } = await collect(1250);
+    assert.partialDeepStrictEqual(flows, [
+      { direction: "egress", workload: "shop/b", count, answered },
+      { direction: "ingress", workload: "default/a", decision: { rule: 1 }, count, answered },
+    ]);
+    for (const { firstMs, lastMs } of flows)
+      assert.ok(firstMs <= sentMs && sentMs <= lastMs && lastMs - firstMs <= 250);
+  }
+  assert.deepEqual(work, before);
+  assert.deepEqual((await collect()).flows, []);
+});
+
+test("a known flow follows changes to IP sets and policies", async () => {
+  const { collect, connect, dataplane, establish, host } = await start();
+  const flow = tcp(PEER, POD, 80);
+  const ruleAfter = async (...messages: ToDataplane[]) => {
+    await host.send(dataplane, ...messages);
+    connect(flow);
+    return (await collect()).flows.map(({ count, decision }) => [decision.rule, count]);
+  };
+  const delta = { msg: "IPSetDeltaUpdate", id: "s", added_members: [], removed_members: [] } as const;
+  await establish(flow);
+  assert.deepEqual(await ruleAfter({ ...delta, added_members: [`${PEER}/32`] }), [[0, 1]]);
+  assert.deepEqual(await ruleAfter({ ...delta, removed_members: [`${PEER}/32`] }), [[1, 1]]);
+  assert.deepEqual(await ruleAfter(policy(OPEN, [rule("allow")])), [[0, 1]]);
+});
+
+test("a known flow has a Log rule's policy only in the windows in which that rule matched", async () => {
+  const { collect, connect, establish, packets } = await start();
+  const flow = tcp(PEER, POD, 80);
+  const source = { direction: "ingress", tier: "default", policy: "knp/default/open", rule: "rule 0" } as const;
+  const prefix = formatFlowPrefix({ ...source, verdict: "log" });
+  await establish(flow);
+  for (const isLogged of [true, false, true]) {
+    connect(flow);
+    if (isLogged)
+      packets.push(({ onPacket }) => onPacket({ ...flow.original, protocol: 6, bytes: new Uint8Array(), prefix }));
+    assert.deepEqual(
+      (await collect()).flows.map(({ count, loggedBy }) => [count, loggedBy]),
+      [[1, isLogged ? "KubernetesNetworkPolicy/default/open" : undefined]],
+    );
+  }
+});
+
+test("a known flow's connections stay with the pod of their time, although many wait and the host stalls", async () => {
+  const { collect, connect, dataplane, establish, events, host } = await start();
+  const flow = tcp(POD, OTHER_POD, 80);
+  await establish(flow);
+  const monotonicMs = host.clock.monotonicMs.bind(host.clock);
+  events.push(() => void (host.clock.monotonicMs = () => monotonicMs() + 100));
+  for (let i = 0; i < 1000; i++) connect(flow);
+  const next = workload("next", { ipv4_nets: [`${POD}/32`] });
+  await host.send(dataplane, { msg: "WorkloadEndpointRemove", id: workload("a").id }, next);
+  for (let i = 0; i < 7; i++) connect(flow);
+  const { flows, gaps } = await collect();
+  assert.deepEqual(
+    flows.map(({ count, peerWorkload, workload }) => `${workload} ${peerWorkload} ${count}`),
+    ["default/a shop/b 1000", "shop/b default/a 1000", "default/next shop/b 7", "shop/b default/next 7"],
+  );
+  assert.deepEqual(gaps, []);
+});
+
+test("counts stay exact with more recurring flows than are remembered, and at a stop", async () => {
+  const { collect, connect, dataplane } = await start();
+  const totals = new Map<string, number>();
+  const add = ({ flows, gaps }: Awaited<ReturnType<typeof collect>>): void => {
+    assert.deepEqual(gaps, []);
+    for (const { count, direction, port } of flows) addCount(totals, `${direction} ${port}`, count);
+  };
+  const connectAll = (firstPort: number): void => {
+    for (let port = firstPort; port < firstPort + 1100; port++) connect(tcp(OTHER_POD, POD, port));
+  };
+  await collect();
+  for (let round = 0; round < 3; round++)
+    for (const firstPort of [1000, 3000]) {
+      connectAll(firstPort);
+      add(await collect());
+    }
+  for (const firstPort of [1000, 3000]) connectAll(firstPort);
+  await dataplane.stop();
+  add(await collect(0));
+  assert.deepEqual([totals.size, new Set(totals.values())], [4400, new Set([4])]);
+});
 
 test("the connections of a pod that stays unknown are a gap, and those of another program's bridge are not", async () => {
   const { collect, connect, dataplane, host } = await start();

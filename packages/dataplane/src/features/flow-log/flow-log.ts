@@ -2,7 +2,7 @@ import { areWithin, canonicalAddress, familyOf } from "@bulrush/ip";
 import type { ConntrackFlow, LogPacket } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
 import { BUILT_IN_DROPS, type DropName } from "@bulrush/verdict/node";
-import type { FlowBatch, FlowSource, ObservedFlow } from "../../api/flow-record.ts";
+import type { FlowBatch, FlowSource } from "../../api/flow-record.ts";
 import type { Host, Reconciler } from "../../core/reconciler.ts";
 import { addressesOf } from "../../core/workload-endpoints.ts";
 import type { FlowSockets } from "../../kernel/kernel.ts";
@@ -18,7 +18,7 @@ import { EarlyReplies } from "./early-replies.ts";
 import { FlowCapture, type KernelSubscription } from "./flow-capture.ts";
 import { ObservedNames } from "./observed-names.ts";
 import { REPLY_GROUP, ReplyTable, UNTRACKED_REPLY } from "./reply-table.ts";
-import { FIRST_EPHEMERAL_PORT, packetKey, type Tally, toObservedFlow } from "./tally.ts";
+import { FIRST_EPHEMERAL_PORT, packetKey, type Tally, type TallyPart, toObservedFlow } from "./tally.ts";
 
 /** The most DNS replies to read ahead for a verdict that depends on a name. */
 const READ_AHEAD = 100;
@@ -89,7 +89,7 @@ export class FlowLog implements Reconciler {
       onTally: ({ direction, flow, pod }) => {
         if (pod !== undefined && direction === "egress") this.#names.onConnection(pod, flow);
       },
-      report: (tally) => this.#report(tally),
+      split: (tally) => this.#splitByName(tally),
       onFlows,
     });
   }
@@ -221,23 +221,23 @@ export class FlowLog implements Reconciler {
     return this.#resolvers.has(resolver) || (isService && namesService && !this.#knowsResolvers);
   }
 
-  #report(tally: Tally): ObservedFlow[] {
-    const flow = toObservedFlow(tally);
-    const { count, direction, origin, pod } = tally;
-    if (pod === undefined || direction === "ingress" || flow.decision.builtIn) return [flow];
-    const denied = this.#deniedNames.describe(flow, pod.workload.endpoint);
-    if (denied !== undefined) return [{ ...flow, ...denied }];
+  #splitByName(tally: Tally): TallyPart[] {
+    const { answered, count, direction, origin, pod, verdicts } = tally;
+    if (pod === undefined || direction === "ingress" || verdicts?.decision.builtIn) return [tally];
+    if (verdicts?.decision.verdict === "deny") {
+      const denied = this.#deniedNames.describe(toObservedFlow(tally), pod.workload.endpoint);
+      if (denied !== undefined) return [{ count, answered, ...denied }];
+    }
     const opened = origin === "dump" ? 0 : count;
     const lookups = this.#names.take(pod, tally.flow.original.destination, opened, this.#host.clock.monotonicMs());
-    if (lookups.length === 0) return [flow];
+    if (lookups.length === 0) return [tally];
     // Packets do not tell which connection was for which name, so the names share them evenly.
     const share = (total: number, i: number): number => Math.floor((total + i) / lookups.length);
     return lookups.map(({ names: [domain = ""], resolver }, i) => ({
-      ...flow,
       domain,
       ...(!this.#isTrusted(resolver, false) && { resolver }),
       count: share(count, i),
-      answered: share(flow.answered, i),
+      answered: share(answered, i),
     }));
   }
 }

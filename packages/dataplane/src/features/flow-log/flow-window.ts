@@ -21,6 +21,8 @@ const RESERVED_FLOWS = 150;
  * Flows per window that are remembered as having no local end or exceeding a quota, which saves decoding their events.
  */
 const MAX_IGNORED = 2000;
+/** Recurring flows that are remembered across windows. Further ones are decoded and reported whole in every window. */
+const MAX_KNOWN = 2048;
 /** Route lookups per window for addresses that may belong to a starting pod. */
 const MAX_LOOKUPS = 500;
 const OPPOSITE = { egress: "ingress", ingress: "egress" } as const;
@@ -28,6 +30,13 @@ const OPPOSITE = { egress: "ingress", ingress: "egress" } as const;
 /** The tally of one end, or why it has none. */
 type Slot = Tally | "remote" | "over-limit";
 type Owner = Pick<Tally, "direction" | "isWaiting" | "origin" | "pod">;
+
+/** A recurring flow, with the latest tally of each of its local ends. */
+interface KnownFlow {
+  readonly tallies: Tally[];
+  /** The number of the window to which the tallies belong. */
+  window: number;
+}
 
 /** Limits the flows of one kind, namespace and direction. */
 class FlowQuota {
@@ -71,23 +80,37 @@ interface WindowOptions {
   readonly period: () => { readonly fromMs: number; readonly toMs: number };
 }
 
-/** Assigns connections to their local ends and sums them, until {@link close} starts the next window. */
+/**
+ * Assigns connections to their local ends and sums them, until {@link close} starts the next window.
+ *
+ * Nearly all connections repeat a flow. Once a flow has been answered and has recurred, it is *known*: later windows
+ * reuse its ends, so they neither decode it nor charge it to a quota.
+ */
 export class FlowWindow {
+  /** The number of events so far that were of a known flow. */
+  knownEvents = 0;
   /** The addresses whose events are discarded, because they may be a previous pod's. */
   readonly contested: Set<string> = new Set();
   readonly #options: WindowOptions;
   readonly #entries = new Map<string, { readonly flow: ConntrackFlow; egress: Slot; ingress: Slot }>();
+  readonly #known = new Map<string, KnownFlow>();
   readonly #quotas = new Map<string, FlowQuota>();
   readonly #attached = new Map<string, boolean>();
   readonly #kindOf: (device: number) => string;
   #tallies: Tally[] = [];
+  /** This window's tallies of known flows. */
+  #repeats: Tally[] = [];
+  /** The keys of the flows that an earlier revision knew. One connection makes such a flow known again. */
+  #formerlyKnown: ReadonlySet<string> = new Set();
   #ignored = 0;
+  #number = 0;
 
   constructor(options: WindowOptions) {
     this.#options = options;
     this.#kindOf = memoize(1024, (device: number) => options.routes.link(device)?.kind ?? "");
   }
 
+  /** The number of tallies, without those of known flows. */
   get size(): number {
     return this.#tallies.length;
   }
@@ -100,6 +123,8 @@ export class FlowWindow {
     decode: () => ConntrackFlow,
     origin: Tally["origin"] = "event",
   ): void {
+    const known = this.#known.get(key);
+    if (known !== undefined) return this.#addKnown(known, count, answered);
     let entry = this.#entries.get(key);
     if (entry === undefined) {
       const flow = decode();
@@ -118,17 +143,64 @@ export class FlowWindow {
     if (typeof entry.ingress === "object") this.#count(entry.ingress, count, answered);
   }
 
-  /** Returns the window's tallies. Those of a dump come last, because they are lower bounds for the others' sums. */
-  close(): Tally[] {
+  /**
+   * Returns the window's tallies. Those of a dump come last, because they are lower bounds for the others' sums.
+   *
+   * @param endsRevision Forgets the known flows, because their pods or interfaces may have changed.
+   */
+  close(endsRevision: boolean): Tally[] {
     const kindOf = ({ origin }: Tally) => {
       if (typeof origin === "string") return origin;
       return origin.verdict === "log" ? "log" : "event";
     };
     const { dump = [], event = [], log = [] } = Object.groupBy(this.#tallies, kindOf);
+    const events = event.concat(this.#repeats);
+    if (endsRevision) this.#forgetKnown();
+    else for (const [key, { egress, ingress }] of this.#entries) this.#rememberIfRecurring(key, egress, ingress);
     for (const map of [this.#entries, this.#quotas, this.#attached]) map.clear();
     this.#tallies = [];
+    this.#repeats = [];
     this.#ignored = 0;
-    return [...event, ...mergeLogs(log, event), ...dump];
+    this.#number++;
+    return events.concat(mergeLogs(log, events), dump);
+  }
+
+  #forgetKnown(): void {
+    // A pod's start is several revisions in a row.
+    if (this.#known.size > 0) this.#formerlyKnown = new Set(this.#known.keys());
+    this.#known.clear();
+  }
+
+  #rememberIfRecurring(key: string, egress: Slot, ingress: Slot): void {
+    if (this.#known.size >= MAX_KNOWN || !canReuse(egress) || !canReuse(ingress)) return;
+    const tallies = [egress, ingress].filter((slot) => typeof slot === "object");
+    if (tallies.length === 0) return;
+    for (const tally of tallies) tally.isRecurring = true;
+    this.#known.set(key, { tallies, window: this.#number });
+  }
+
+  #addKnown(known: KnownFlow, count: number, answered: number): void {
+    const { fromMs, toMs } = this.#options.period();
+    this.knownEvents++;
+    if (known.window !== this.#number) this.#reopen(known, Math.min(fromMs, toMs));
+    for (const tally of known.tallies) {
+      tally.count += count;
+      tally.answered += answered;
+      tally.lastMs = toMs;
+      // The members of IP sets and the resolved names change without a policy revision.
+      tally.verdicts ??= this.#options.judge.decide(tally);
+    }
+  }
+
+  /** Replaces a known flow's tallies, which may still wait to be reported, with empty ones in this window. */
+  #reopen(known: KnownFlow, firstMs: number): void {
+    known.window = this.#number;
+    for (const [i, old] of known.tallies.entries()) {
+      const tally = { ...old, verdicts: undefined, loggedBy: undefined, count: 0, answered: 0, firstMs };
+      known.tallies[i] = tally;
+      this.#repeats.push(tally);
+      this.#options.onTally(tally);
+    }
   }
 
   #count(tally: Tally, count: number, answered: number): void {
@@ -177,14 +249,16 @@ export class FlowWindow {
       return "over-limit";
     }
     const { fromMs, toMs } = this.#options.period();
+    const endKey = direction + key;
     const tally: Tally = {
-      key,
+      key: endKey,
       flow,
       direction,
       origin,
       pod,
       peer,
       isWaiting,
+      isRecurring: origin === "event" && (this.#formerlyKnown.has(key) || judge.hasDecided(endKey)),
       verdicts: undefined,
       loggedBy: isLogged && origin.verdict === "log" ? judge.denialBy(origin).policy : undefined,
       count: 0,
@@ -222,6 +296,13 @@ export class FlowWindow {
     this.#attached.set(destination, isAttached);
     return isAttached;
   }
+}
+
+/** Returns whether later windows can do without finding this end of a flow again, and are likely to need it. */
+function canReuse(slot: Slot): boolean {
+  if (typeof slot === "string") return slot === "remote";
+  const isSettled = slot.origin === "event" && !slot.isWaiting && slot.answered > 0;
+  return isSettled && (slot.isRecurring || slot.count > 1);
 }
 
 /** Moves the matches of Log rules to the flows of the same packets. Returns those that have no such flow. */

@@ -1,11 +1,11 @@
 import type { ConntrackFlow } from "@bulrush/netlink";
-import type { FlowSource, ObservedFlow } from "../../api/flow-record.ts";
+import type { FlowCounts, FlowSource, ObservedFlow } from "../../api/flow-record.ts";
 import { protocolLiteral } from "../policy/render/rule/protocol.ts";
 import type { Pod } from "./local-pods.ts";
 
 /** Like connections or logged packets, at one of their ends, within one window. */
 export interface Tally {
-  /** Equal for like connections, also across windows. */
+  /** Equal for the same end of like connections, also across windows. */
   readonly key: string;
   readonly flow: ConntrackFlow;
   readonly direction: "ingress" | "egress";
@@ -16,6 +16,8 @@ export interface Tally {
   readonly peer: Pod | undefined;
   /** True if the end's address may belong to a local pod that is not known yet. */
   readonly isWaiting: boolean;
+  /** True if the flow is known to recur. The window then remembers it, and it is reported by an ID. */
+  isRecurring: boolean;
   verdicts: Verdicts | undefined;
   loggedBy: string | undefined;
   count: number;
@@ -25,6 +27,9 @@ export interface Tally {
 }
 
 export type Verdicts = Pick<ObservedFlow, "decision" | "staged">;
+
+/** A tally's connections that are for one domain name, or all of them. */
+export type TallyPart = Pick<ObservedFlow, "count" | "answered" | "domain" | "domainReason" | "resolver">;
 
 /** The decision of a connection that was seen to be allowed, by a rule that is not known. */
 export const ALLOWED = { verdict: "allow", tier: "", policy: "", rule: null, by: "" } as const;
@@ -49,12 +54,19 @@ export function isTranslated({ original, reply }: ConntrackFlow): boolean {
   return original.destination !== reply.source || original.destinationPort !== reply.sourcePort;
 }
 
-export function toObservedFlow(tally: Tally): ObservedFlow {
-  const { count, direction, firstMs, flow, lastMs, loggedBy, origin, peer, pod, verdicts } = tally;
-  const { destination: address, destinationPort: port, icmp, source, sourcePort = 0 } = flow.original;
+/** Returns the counts and times to report for a part of a tally. */
+export function countsOf({ firstMs, flow, lastMs }: Tally, { answered, count }: TallyPart): FlowCounts {
+  const { destinationPort = 0, sourcePort = 0 } = flow.original;
   // A server that sends first after the entry has expired looks like a client.
   const mayBeReversed =
-    flow.protocol === UDP && sourcePort < FIRST_UNPRIVILEGED_PORT && (port ?? 0) >= FIRST_EPHEMERAL_PORT;
+    flow.protocol === UDP && sourcePort < FIRST_UNPRIVILEGED_PORT && destinationPort >= FIRST_EPHEMERAL_PORT;
+  return { count, answered: mayBeReversed ? 0 : answered, firstMs, lastMs };
+}
+
+export function toObservedFlow(tally: Tally, part: TallyPart = tally): ObservedFlow {
+  const { direction, flow, loggedBy, origin, peer, pod, verdicts } = tally;
+  const { destination: address, destinationPort: port, icmp, source } = flow.original;
+  const { answered, count, firstMs, lastMs } = countsOf(tally, part);
   const observed: { -readonly [K in keyof ObservedFlow]: ObservedFlow[K] } = {
     direction,
     source,
@@ -63,7 +75,7 @@ export function toObservedFlow(tally: Tally): ObservedFlow {
     protocol: String(protocolLiteral({ number: flow.protocol })),
     decision: verdicts?.decision ?? ALLOWED,
     count,
-    answered: mayBeReversed ? 0 : tally.answered,
+    answered,
     firstMs,
     lastMs,
   };
@@ -79,5 +91,8 @@ export function toObservedFlow(tally: Tally): ObservedFlow {
   if (verdicts?.staged) observed.staged = verdicts.staged;
   if (loggedBy !== undefined) observed.loggedBy = loggedBy;
   if (origin === "dump") observed.isOngoing = true;
+  if (part.domain !== undefined) observed.domain = part.domain;
+  if (part.domainReason !== undefined) observed.domainReason = part.domainReason;
+  if (part.resolver !== undefined) observed.resolver = part.resolver;
   return observed;
 }

@@ -41,7 +41,7 @@ export async function surveyFlows(
   let evaluated = 0;
   let skipped = 0;
   for (const flow of dumpFlows()) {
-    if (!evaluator.isFiltered(flow)) continue;
+    if (flow === undefined || !evaluator.isFiltered(flow)) continue;
     const key = evaluator.keyOf(flow);
     if (flows.has(key)) continue;
     if (flows.size < limit) flows.set(key, flow);
