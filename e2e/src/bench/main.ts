@@ -41,7 +41,7 @@ const HELP = `Usage: npm run bench -- NAME [--quick] [--size SIZE] [--mix MIX] [
   --size SIZE   Run only one cluster size. scale and manager: tenth or full. processes: small, large or thousand.
   --mix MIX     Run only one mix of namespaces and policies. scale and processes: uniform or tenant.
   --database NAME  Run only one database. manager: sqlite or postgres.
-  --case NAME   Run only one case. pressure: restart, rollout, lookups or storm. processes: install or operations.
+  --case NAME   Run only one case. pressure: restart, rollout, lookups or storm. processes: install, node or operations.
                 scale: typical.
   --quota CPU   Run only one CPU quota. pressure: 50m to 500m, in steps of 25m.
 

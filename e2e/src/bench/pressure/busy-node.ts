@@ -19,16 +19,7 @@ import { useChartSettings } from "../processes/chart-settings.ts";
 import { podWrite } from "../processes/packets.ts";
 import type { Stack } from "../processes/stack.ts";
 import type { BenchTestbed } from "../processes/testbed.ts";
-import {
-  APPS,
-  CALICO,
-  namespaceObjects,
-  NODE_ADDRESSES,
-  nodeAddress,
-  nodeName,
-  stored,
-  type Write,
-} from "../processes/workload.ts";
+import { APPS, CALICO, namespaceObjects, NODE_ADDRESSES, nodeAddress, nodeWithPodCidr } from "../processes/workload.ts";
 import { CNI_RESULTS, type LocalPod, POD_CIDR, PodRuntime } from "./pod-runtime.ts";
 import { ThrottledAgent } from "./throttled-agent.ts";
 import { contact, ECHO_PORT, lookUp, serveEcho } from "./traffic.ts";
@@ -71,13 +62,6 @@ const COREFILE = `.:53 {
     ttl 30
   }
 }`;
-
-/** Returns a Node of a cluster whose network plugin uses pod CIDRs. */
-function nodeWrite(node: number): Write {
-  const podCIDR = node === 0 ? POD_CIDR : `${podAddress(node * NODE_ADDRESSES)}/25`;
-  const status = { addresses: [{ type: "InternalIP", address: nodeAddress(node) }] };
-  return stored("minions", "v1", "Node", { name: nodeName(node) }, { spec: { podCIDR, podCIDRs: [podCIDR] }, status });
-}
 
 function shell(script: string): string {
   return execFileSync("sh", ["-ec", script], { encoding: "utf8" });
@@ -183,7 +167,9 @@ export class BusyNode implements AsyncDisposable {
     const { kube, workload } = testbed;
     await testbed.write([
       ...workload.withoutIpam(),
-      ...Array.from({ length: workload.size.nodes }, (_, node) => nodeWrite(node)),
+      ...Array.from({ length: workload.size.nodes }, (_, node) =>
+        nodeWithPodCidr(node, node === 0 ? POD_CIDR : undefined),
+      ),
       ...namespaceObjects(OPEN_NAMESPACE),
       podWrite({ namespace: OPEN_NAMESPACE, name: "peer", address: PEER }, 1),
     ]);

@@ -92,15 +92,23 @@ const PROCESSES_RUNS: readonly Run[] = [
   { script: "install", size: "large", mix: "uniform" },
   { script: "install", size: "large", mix: "tenant" },
   { script: "install", size: "thousand", mix: "uniform" },
+  { script: "node", size: "small", mix: "uniform" },
+  { script: "node", size: "large", mix: "uniform" },
+  { script: "node", size: "large", mix: "tenant" },
   { script: "operations", size: "small", mix: "uniform" },
   { script: "operations", size: "large", mix: "uniform" },
+  { script: "operations", size: "large", mix: "tenant" },
 ];
 
 export const processesBench: Bench = {
   name: "processes",
   summary:
     "CPU time, memory, bytes and latency of the shipped Typha, agent and manager, beside the earlier release's, and Calico's if BULRUSH_CALICO_BIN is set",
-  filters: { size: ["small", "large", "thousand"], mix: ["uniform", "tenant"], case: ["install", "operations"] },
+  filters: {
+    size: ["small", "large", "thousand"],
+    mix: ["uniform", "tenant"],
+    case: ["install", "node", "operations"],
+  },
   async run(options, print) {
     const onlySize = options.size ?? (options.quick ? "small" : undefined);
     const matches = (value: string, filter: string | undefined): boolean => filter === undefined || value === filter;

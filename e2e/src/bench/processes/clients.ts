@@ -49,7 +49,8 @@ export interface ClientsSummary {
   readonly updates: number;
 }
 
-const ACK_INTERVAL_MS = 1000;
+/** An agent's `ReportSender` acknowledges new data at most this often. */
+const ACK_INTERVAL_MS = 100;
 const STALL_RESOLUTION_MS = 100;
 const TIMEOUT_MS = 120_000;
 

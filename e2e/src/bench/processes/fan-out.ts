@@ -27,7 +27,7 @@ export function otherNodes({ workload }: BenchTestbed, count: number): number[] 
   return Array.from({ length: Math.min(count, workload.size.nodes - 1) }, (_, i) => i + 1);
 }
 
-/** The light clients acknowledge as today's agents do, for which the earlier release's Typha would do extra work. */
+/** The earlier release's Typha serves only its agent. */
 export function acceptsLightClients({ name }: Stack): boolean {
   return name !== "earlier";
 }

@@ -1,5 +1,6 @@
 /** The shape of a default install, for which `processes` measures each process and the report computes totals. */
 import { replicaCount } from "@bulrush/fleet";
+import type { Role } from "./stack.ts";
 
 /** Each pod is created or deleted once in this time. */
 export const SECONDS_PER_POD_EVENT = 3600;
@@ -11,4 +12,9 @@ export const SECONDS_PER_POD_EVENT = 3600;
 export function typhaReplicas(stack: string, nodes: number): number {
   if (stack === "calico") return nodes <= 50 ? 0 : Math.max(3, Math.ceil(nodes / 200));
   return replicaCount(nodes);
+}
+
+/** Returns the number of processes of each role in an install. */
+export function processCounts(stack: string, nodes: number): Record<Role, number> {
+  return { agent: nodes, typha: typhaReplicas(stack, nodes), manager: stack === "calico" ? 0 : 1 };
 }

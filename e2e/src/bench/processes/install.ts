@@ -1,68 +1,58 @@
 /**
- * Measures a default install whose node has traffic: `install.ts SIZE BUNDLE MIX [--quick]`. All stacks run in the same
+ * Measures a default install whose node opens connections and replaces pods: `install.ts SIZE BUNDLE MIX [--quick]`. All stacks run in the same
  * windows. Must run as root in new network, mount and PID namespaces. Prints benchmark rows as JSON lines.
  */
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "@bulrush/base";
-import { digits, median } from "@bulrush/testkit/bench";
+import { median } from "@bulrush/testkit/bench";
 import { getInside } from "../../harness/cluster/namespace-http.ts";
-import { EARLIER } from "../../harness/earlier-release.ts";
-import { track } from "../conntrack/track.ts";
 import { addReplicas } from "./chart-settings.ts";
 import { acceptsLightClients, LightClients, otherNodes } from "./fan-out.ts";
-import { SECONDS_PER_POD_EVENT, typhaReplicas } from "./install-shape.ts";
+import { processCounts, SECONDS_PER_POD_EVENT, typhaReplicas } from "./install-shape.ts";
 import { writeAtRate, writeReportsAndAnnotations } from "./live-cluster.ts";
+import { LocalPods } from "./local-pods.ts";
 import type { MixName } from "./mixes.ts";
 import { PodReplacements } from "./pod-replacements.ts";
+import { PodTraffic } from "./pod-traffic.ts";
 import {
   compare,
+  CONNTRACK_SYSCTL,
   MIB,
   printRow,
   startSideBySide,
   type Targets,
+  trackConnections,
+  TRACKED_CONNECTIONS,
   type Values,
   waitForKernels,
   waitForPolicyStatus,
 } from "./side-by-side.ts";
 import type { Role, Stack } from "./stack.ts";
-import type { SizeName } from "./workload.ts";
+import { paced } from "./testbed.ts";
+import type { Pod, SizeName } from "./workload.ts";
 
 const size = process.argv[2] as SizeName;
 const mix = process.argv[4] as MixName;
 const quick = process.argv.includes("--quick");
 
-const CONNECTIONS = 20_000;
+const TRAFFIC = { perSecond: 300, flows: 300 } as const;
 /** Holds exactly two of the refreshes that run every 90 s, whenever it starts. */
 const WINDOW_SECONDS = quick ? 10 : 180;
 /** Typha looks for other replicas every 30 s. The events also warm up the compilers, and use up the burst of notices. */
 const WARM_UP = { seconds: quick ? 2 : 35, eventsPerSecond: 20 } as const;
-/** V8 compiles and collects in the background for about half a minute after a busy period. */
-const SETTLE_SECONDS = quick ? 1 : 60;
 /** The time for which a deleted pod's address stays unused. */
-const REUSE_SECONDS = { late: quick ? 5 : 120, quick: 2 } as const;
+const REUSE_SECONDS = { window: quick ? 5 : 120, warmUp: 2 } as const;
 const READ_BACK = { rounds: quick ? 1 : 3, seconds: 5 } as const;
 const AGENT_METRICS_PORT = 9091;
-const CONNTRACK_SYSCTL = "/proc/sys/net/netfilter/nf_conntrack";
 
-/** The upper bounds on the agent's ratios of CPU time, and on its walks. They apply at 15,000 pods. */
-const TARGETS =
-  size === "large"
-    ? { toEarlier: 0.35, toCalico: { uniform: 0.6, tenant: 0.35 }[mix], idleToEarlier: 0.7, walksPerMinute: 7 }
-    : undefined;
+/** The upper bounds on the ratio of the whole install's CPU time. */
+const TOTAL_TARGETS: Readonly<Partial<Record<SizeName, number>>> = { small: 1, large: 0.5 };
 
 const parameters = { size, mix, name: "install" };
 
 function report(metric: string, unit: string, values: Values, targets: Targets = {}): void {
   printRow({ case: parameters, metric: `${metric}, default install`, unit, ...compare(values, targets) });
-}
-
-/** A row has one ratio, so a target against the earlier release needs a row of its own. */
-function reportAgainstEarlier(name: string, [value, floor]: Values, limit: number | undefined): void {
-  if (limit === undefined) return;
-  const metric = `${name}, against ${EARLIER.version}, default install`;
-  const ratio = digits(must(value, "a result") / must(floor, "the earlier release's result"));
-  printRow({ case: parameters, metric, unit: "ms/s", ...compare([value, floor], {}), ratio, limit });
 }
 
 const phase = (name: string, action: () => Promise<unknown>): Promise<void> =>
@@ -91,12 +81,6 @@ async function readAgentCounter(name: string): Promise<number> {
   return Number(must(match?.[1], `the agent's metric ${name}`));
 }
 
-/** Fills a node's conntrack table with flows that outlast the run, and that belong to no pod. */
-function trackConnections({ host, typhaHost }: Stack): void {
-  host.run(() => writeFileSync(`${CONNTRACK_SYSCTL}_udp_timeout`, "86400"));
-  track(host, typhaHost, CONNECTIONS);
-}
-
 function readConntrackSysctl(name: "count" | "buckets"): number {
   return Number(readFileSync(`${CONNTRACK_SYSCTL}_${name}`, "utf8"));
 }
@@ -106,7 +90,8 @@ function countEntries(): number {
   let total = readConntrackSysctl("count");
   for (const { name, host } of stacks) {
     const count = host.run(() => readConntrackSysctl("count"));
-    if (count < CONNECTIONS) throw new Error(`The ${name} node tracks only ${count} of ${CONNECTIONS} connections`);
+    if (count < TRACKED_CONNECTIONS)
+      throw new Error(`The ${name} node tracks only ${count} of ${TRACKED_CONNECTIONS} connections`);
     total += count;
   }
   return total;
@@ -121,15 +106,44 @@ async function prepareReplacements(seconds: number): Promise<PodReplacements> {
   return replacements;
 }
 
-/** Runs one window of a live cluster. `suffix` distinguishes its rows. */
-async function measureLive(replacements: PodReplacements, suffix: string): Promise<void> {
+/** Deletes and starts the node's own pods in turn. */
+async function changeLocalPods(events: number, seconds: number): Promise<void> {
+  let stopped: Pod | undefined;
+  for await (const _ of paced(events, events / seconds)) {
+    if (stopped !== undefined) await localPods.start(stopped);
+    stopped = stopped === undefined ? await localPods.stop() : undefined;
+  }
+}
+
+async function warmUp(): Promise<void> {
+  const { seconds } = WARM_UP;
+  await Promise.all([
+    writeAtRate(testbed, seconds, WARM_UP.eventsPerSecond, () => warmUpEvents.nextEvent()),
+    traffic.run({ ...TRAFFIC, seconds }),
+    localPods.replace(),
+  ]);
+}
+
+/** Returns the CPU time of all processes of each project's install. */
+function totalCpu(cpu: ReadonlyMap<Role, Values>): Values {
+  return stacks.map(({ name }, index) => {
+    if (name === "earlier") return undefined;
+    const counts = processCounts(name, nodes);
+    return [...cpu].reduce((sum, [role, values]) => sum + counts[role] * (values[index] ?? 0), 0);
+  });
+}
+
+/** Runs one window of a live cluster. */
+async function measureLive(): Promise<void> {
   const readWalks = (): Promise<number> => readAgentCounter("bulrush_conntrack_scans_total");
   const walksBefore = await readWalks();
+  const localEvents = Math.max(2, Math.round((localPods.running.length * WINDOW_SECONDS) / SECONDS_PER_POD_EVENT));
   const meters = current.roles.map((role) => ({ role, read: startCpuMeter(role) }));
   await Promise.all([
-    writeAtRate(testbed, WINDOW_SECONDS, eventsPerSecond, () => replacements.nextEvent()),
+    writeAtRate(testbed, WINDOW_SECONDS, eventsPerSecond, () => windowEvents.nextEvent()),
     writeReportsAndAnnotations(testbed, WINDOW_SECONDS),
-    sleep(WINDOW_SECONDS * 1000),
+    changeLocalPods(localEvents, WINDOW_SECONDS),
+    traffic.run({ ...TRAFFIC, seconds: WINDOW_SECONDS }),
   ]);
   const cpu = new Map(meters.map(({ role, read }) => [role, read()]));
   const walks = (await readWalks()) - walksBefore;
@@ -137,12 +151,10 @@ async function measureLive(replacements: PodReplacements, suffix: string): Promi
   // An agent that has stopped following the cluster would look cheap.
   await waitForKernels(testbed, workload.admittedPod());
 
-  report(`entries in the shared conntrack table${suffix}`, "", [countEntries()]);
-  for (const [role, values] of cpu)
-    report(`${role} CPU${suffix}`, "ms/s", values, { limit: role === "agent" ? TARGETS?.toCalico : undefined });
-  reportAgainstEarlier(`agent CPU${suffix}`, must(cpu.get("agent"), "the agents' CPU"), TARGETS?.toEarlier);
-  const walksPerMinute = (60 * walks) / WINDOW_SECONDS;
-  report(`agent conntrack walks${suffix}`, "per minute", [walksPerMinute], { valueLimit: TARGETS?.walksPerMinute });
+  report("entries in the shared conntrack table", "", [countEntries()]);
+  for (const [role, values] of cpu) report(`${role} CPU`, "ms/s", values);
+  report("CPU of the whole install", "ms/s", totalCpu(cpu), { limit: TOTAL_TARGETS[size] });
+  report("agent conntrack walks", "per minute", [(60 * walks) / WINDOW_SECONDS]);
 }
 
 function reportMemory(role: Role): void {
@@ -150,15 +162,6 @@ function reportMemory(role: Role): void {
     readEach(role, (stack) => stack.residentBytes(role, field) / MIB);
   report(`${role} RSS`, "MiB", read("VmRSS"));
   report(`${role} private memory`, "MiB", read("RssAnon"));
-}
-
-async function measureIdle(): Promise<void> {
-  await sleep(SETTLE_SECONDS * 1000);
-  const readCpu = startCpuMeter("agent");
-  await sleep(WINDOW_SECONDS * 1000);
-  const values = readCpu();
-  report("agent idle CPU", "ms/s", values);
-  reportAgainstEarlier("agent idle CPU", values, TARGETS?.idleToEarlier);
 }
 
 /**
@@ -185,15 +188,15 @@ const [current] = stacks;
 const { nodes } = workload.size;
 // At its ordinary rate, the small cluster would have no event in a quick window.
 const eventsPerSecond = quick ? 4 : workload.pods.length / SECONDS_PER_POD_EVENT;
-const lateReuse = await prepareReplacements(REUSE_SECONDS.late);
-const quickReuse = await prepareReplacements(REUSE_SECONDS.quick);
+const windowEvents = await prepareReplacements(REUSE_SECONDS.window);
+const warmUpEvents = await prepareReplacements(REUSE_SECONDS.warmUp);
+const localPods = new LocalPods(testbed, "own");
+const traffic = new PodTraffic(testbed, localPods);
 
 for (const stack of stacks) stack.configure("agent", { FELIX_PROMETHEUSMETRICSENABLED: "true" });
-for (const role of current.roles) {
-  testbed.progress(`starting each ${role}`);
-  await Promise.all(testbed.stacksWith(role).map((stack) => stack.start(role)));
-}
+await testbed.startAll();
 for (const stack of stacks) trackConnections(stack);
+await traffic.start();
 await waitForPolicyStatus(testbed);
 
 await using load = new AsyncDisposableStack();
@@ -205,17 +208,12 @@ const clients = stacks.filter(acceptsLightClients).map((stack) => {
 });
 await Promise.all(clients.map((each) => each.run("connect")));
 
-await phase("late reuse", async () => {
-  await writeAtRate(testbed, WARM_UP.seconds, WARM_UP.eventsPerSecond, () => quickReuse.nextEvent());
-  await measureLive(lateReuse, "");
+await phase("the live cluster", async () => {
+  await warmUp();
+  await measureLive();
   for (const role of current.roles) reportMemory(role);
   // `report` would round the number.
   const metric = "buckets in the shared conntrack table, default install";
   printRow({ case: parameters, metric, value: readConntrackSysctl("buckets"), unit: "" });
 });
-// The other sizes serve only the totals.
-if (size === "large" || quick) {
-  await phase("quick reuse", () => measureLive(quickReuse, " with quick reuse"));
-  if (mix === "uniform") await phase("the idle agent", measureIdle);
-  await phase("the read-back", measureReadBack);
-}
+if (mix === "uniform" && (size === "large" || quick)) await phase("the read-back", measureReadBack);

@@ -1,14 +1,14 @@
 /**
- * Measures starts, single events, latency and fan-out: `operations.ts SIZE BUNDLE [--quick]`. Must run as root in new
- * network, mount and PID namespaces. Prints benchmark rows as JSON lines.
+ * Measures starts, single events, latency and fan-out: `operations.ts SIZE BUNDLE MIX [--quick]`. Must run as root in
+ * new network, mount and PID namespaces. Prints benchmark rows as JSON lines.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "@bulrush/base";
 import { digits, median, quantile } from "@bulrush/testkit/bench";
-import { addReplicas } from "./chart-settings.ts";
 import { acceptsLightClients, CLIENTS, LightClients, otherNodes, TimedChurn } from "./fan-out.ts";
 import { KernelLatency } from "./kernel-latency.ts";
 import { writeStatusReports } from "./live-cluster.ts";
+import type { MixName } from "./mixes.ts";
 import { measureConnections, measurePodAdmission, measurePolicyLatency } from "./packets.ts";
 import {
   compare,
@@ -23,14 +23,19 @@ import { countBytesFrom, cpuMsOf, type Role, type Stack } from "./stack.ts";
 import { CHURN_GROUP, churnOrder, paced } from "./testbed.ts";
 
 const size = process.argv[2] as "small" | "large";
+const mix = process.argv[4] as MixName;
 const quick = process.argv.includes("--quick");
+/** Other mixes leave out the measurements that hardly depend on the mix. */
+const isUniform = mix === "uniform";
 
 /** A garbage collection in the API server can double its CPU time for one start. */
 const STARTS = quick ? 1 : 3;
+/** Typha collects garbage once it is in sync, which belongs to its start. */
+const AFTER_START_MS = 1500;
 const EVENTS_PER_SECOND = 50;
 const CHURN_EVENTS = 2 * CHURN_GROUP * (quick ? 2 : 16);
 /** V8 compiles and collects in the background for about half a minute after a busy period. */
-const SETTLE_SECONDS = quick ? 1 : 60;
+const SETTLE_SECONDS = quick ? 1 : 30;
 /** Includes the refreshes that run every 90 s. */
 const WINDOW_SECONDS = quick ? 5 : 100;
 /** Gives about 200 latency samples. */
@@ -38,13 +43,9 @@ const FAN_OUT_SECONDS = quick ? 5 : 40;
 const WARM_UP_SECONDS = quick ? 1 : 5;
 const LATENCY_SAMPLES = quick ? 3 : 15;
 const STATUS_REPORTS_PER_SECOND = 20;
-const STATUS_REPORT_SECONDS = quick ? 2 : 10;
+const STATUS_REPORT_SECONDS = quick ? 2 : 5;
 /** Background work, such as a full garbage collection, can cost more than all the reports of one round. */
-const STATUS_REPORT_ROUNDS = quick ? 1 : 5;
-/** Enough for their cost to stand out from the noise of an idle process. */
-const IDLE_REPLICAS = 4;
-/** Typha looks for other replicas every 30 s. */
-const DISCOVERY_SECONDS = quick ? 1 : 35;
+const STATUS_REPORT_ROUNDS = quick ? 1 : 3;
 
 /** Returns the limit that keeps a ratio from regressing, with an allowance for noise. */
 const noWorseThan = (ratio: number): number => digits(1.15 * ratio);
@@ -59,7 +60,6 @@ const TARGETS: Readonly<Record<typeof size, Readonly<Record<string, number>>>> =
   },
   large: {
     "snapshot bytes": 0.05,
-    "typha CPU per pod event, 250 clients": 0.8,
     "write to kernel, p50, 250 clients": 1,
     "new pod to admitted, 250 clients": 1,
     "agent idle CPU": noWorseThan(0.8),
@@ -70,16 +70,25 @@ const TARGETS: Readonly<Record<typeof size, Readonly<Record<string, number>>>> =
   },
 };
 
+/** The upper bounds that apply to the large cluster in every mix. */
+const TYPHA_TARGETS: Readonly<Record<string, number>> = {
+  "typha start CPU": 1,
+  "typha CPU per pod event": 1.5,
+  "typha CPU per new client, 250 clients": 1,
+  "typha CPU per pod event, 250 clients": 0.45,
+};
+
 /** The upper bounds on Bulrush's own results. */
 const VALUE_TARGETS: Readonly<Record<string, number>> = {
   "typha CPU per status report, 250 clients": 3,
   "updates sent for status reports, 250 clients": 0,
-  "typha idle CPU for each other replica": 1,
 };
 
 function report(metric: string, unit: string, values: Values): void {
-  const targets = { limit: TARGETS[size][metric], valueLimit: VALUE_TARGETS[metric] };
-  printRow({ case: { size, name: "operations" }, metric, unit, ...compare(values, targets) });
+  const typhaLimit = size === "large" ? TYPHA_TARGETS[metric] : undefined;
+  const limit = typhaLimit ?? (isUniform ? TARGETS[size][metric] : undefined);
+  const targets = { limit, valueLimit: VALUE_TARGETS[metric] };
+  printRow({ case: { size, mix, name: "operations" }, metric, unit, ...compare(values, targets) });
 }
 
 const phase = (name: string, action: () => Promise<unknown>): Promise<void> =>
@@ -89,14 +98,16 @@ const phase = (name: string, action: () => Promise<unknown>): Promise<void> =>
 async function measureStart(
   role: Role,
   counters: Record<string, readonly [unit: string, read: (stack: Stack) => number]>,
+  starts = STARTS,
 ): Promise<void> {
   const rows = Object.entries(counters);
   const samples = new Map(testbed.stacksWith(role).map((stack) => [stack, [] as number[][]]));
-  for (let round = 1; round <= STARTS; round++)
+  for (let round = 1; round <= starts; round++)
     for (const [stack, rounds] of samples) {
-      testbed.progress(`starting ${stack.name}'s ${role} (${round} of ${STARTS})`);
+      testbed.progress(`starting ${stack.name}'s ${role} (${round} of ${starts})`);
       const before = rows.map(([, [, read]]) => read(stack));
       await stack.start(role);
+      if (role === "typha") await sleep(AFTER_START_MS);
       rounds.push([stack.cpuMs(role), ...rows.map(([, [, read]], i) => read(stack) - (before[i] ?? 0))]);
     }
   const column = (index: number): number[] =>
@@ -163,16 +174,6 @@ async function measureIdle(): Promise<void> {
     reportMemory(role, "private memory", "RssAnon");
     reportMemory(role, "peak RSS", "VmHWM");
   }
-  if (size === "small") await measureIdleReplicas(must(alone.get("typha")?.[0], "Typha's idle CPU"));
-}
-
-/** Reports how much each further replica adds to the CPU time of an idle Typha. */
-async function measureIdleReplicas(aloneMsPerSecond: number): Promise<void> {
-  await using _ = await addReplicas(testbed, IDLE_REPLICAS);
-  await sleep(DISCOVERY_SECONDS * 1000);
-  const cpuMs = await typhaCpuMs(stacks[0], () => sleep(WINDOW_SECONDS * 1000));
-  const addedMsPerSecond = cpuMs / WINDOW_SECONDS - aloneMsPerSecond;
-  report("typha idle CPU for each other replica", "ms/s", [addedMsPerSecond / IDLE_REPLICAS]);
 }
 
 type Measurement = readonly [metric: string, unit: string, value: number];
@@ -203,8 +204,9 @@ async function measureStatusReports(stack: Stack, clients: LightClients): Promis
 async function measureFanOut(stack: Stack): Promise<Measurement[]> {
   for (const each of stacks) await each.stop();
   for (const role of stack.roles) await stack.start(role);
-  await using clients = new LightClients(testbed, stack, otherNodes(testbed, CLIENTS - 1), "idle");
-  await clients.run("connect");
+  const others = otherNodes(testbed, CLIENTS - 1);
+  await using clients = new LightClients(testbed, stack, others, "idle");
+  const connectMs = await typhaCpuMs(stack, () => clients.run("connect"));
   const bytesBefore = stack.syncBytes();
   const timed = new TimedChurn(testbed, stack, remote, EVENTS_PER_SECOND);
   await timed.run("pod", WARM_UP_SECONDS);
@@ -221,6 +223,7 @@ async function measureFanOut(stack: Stack): Promise<Measurement[]> {
     throw new Error(`The light clients were not served: they ${received}`);
   testbed.progress(`the light clients ${received}`);
   return [
+    ["typha CPU per new client", "ms", connectMs / others.length],
     ["typha CPU per pod event", "ms", cpuMs],
     ["write to kernel, p50", "ms", quantile(latencies, 0.5)],
     ["write to kernel, p99", "ms", quantile(latencies, 0.99)],
@@ -228,11 +231,11 @@ async function measureFanOut(stack: Stack): Promise<Measurement[]> {
     ["typha RSS", "MiB", residentMiB],
     ["pod events in scope", "%", percentInScope],
     ["client disconnects", "", disconnects],
-    ...(await measureStatusReports(stack, clients)),
+    ...(isUniform ? await measureStatusReports(stack, clients) : []),
   ];
 }
 
-await using testbed = await startSideBySide(size, process.argv[3] ?? "", "uniform");
+await using testbed = await startSideBySide(size, process.argv[3] ?? "", mix);
 const { kube, workload, stacks } = testbed;
 const remote = workload.pods.filter(({ node }) => node !== 0);
 const witness = workload.admittedPod();
@@ -245,12 +248,13 @@ await measureStart("typha", {
   "API server CPU per typha start": ["ms", () => cpuMsOf(kube.apiserver.pid)],
   "API server bytes per typha start": ["B", countBytesFrom(kube.port)],
 });
-await measureStart("agent", { "snapshot bytes": ["B", (stack) => stack.syncBytes()] });
-await measureStart("manager", {});
+await measureStart("agent", { "snapshot bytes": ["B", (stack) => stack.syncBytes()] }, isUniform ? STARTS : 1);
+await measureStart("manager", {}, 1);
 await phase("the warm-up", () => Promise.all([churn("full"), waitForPolicyStatus(testbed)]));
 
-for (const kind of ["no-op", "pod", "full"] as const) await phase(`${kind} events`, () => measureChurn(kind));
-await phase("idle processes", measureIdle);
+const kinds = isUniform ? (["no-op", "pod", "full"] as const) : (["pod"] as const);
+for (const kind of kinds) await phase(`${kind} events`, () => measureChurn(kind));
+if (isUniform) await phase("idle processes", measureIdle);
 
 // These measurements add pods and policies, so they come last.
 

@@ -56,8 +56,12 @@ export const localPod = (namespace: string, name: string): TestPod => ({
 export const addressOf = ({ address }: TestPod): Address => must(parseAddress(address), "a pod address");
 const select = ({ name }: TestPod) => ({ matchLabels: { pod: name } });
 
-export function podWrite({ namespace, name, address }: TestPod, node = 0): Write {
-  const metadata = { namespace, name, labels: { pod: name } };
+export function podWrite(
+  { namespace, name, address }: TestPod,
+  node = 0,
+  labels: Readonly<Record<string, string>> = {},
+): Write {
+  const metadata = { namespace, name, labels: { pod: name, ...labels } };
   const { spec, status } = runningPod({ ...metadata, node: nodeName(node), ips: [address] });
   return stored("pods", "v1", "Pod", metadata, { spec, status });
 }
@@ -184,7 +188,7 @@ export async function prepareWidePod(testbed: BenchTestbed, peer: TestPod): Prom
 }
 
 /** Opens, accepts and resets one TCP connection from the current network namespace. Returns false if it is denied. */
-function connectOnce(listener: number, address: Address, port: number): boolean {
+export function connectOnce(listener: number, address: Address, port: number): boolean {
   const client = openSocket(4, "stream");
   startConnect(client, address, port);
   // The kernel normally completes a handshake over veth pairs within connect().

@@ -43,7 +43,7 @@ export class PodReplacements {
   *#replace(pod: Pod): Generator<readonly Write[]> {
     yield this.#delete(pod);
     const previousOwner = must(this.#free.shift(), "a free address");
-    yield this.#workload.reuseAddress(previousOwner, pod);
+    yield this.#workload.fullEvent(this.#workload.addSuccessor(previousOwner, pod));
   }
 
   #delete(pod: Pod): readonly Write[] {

@@ -1,13 +1,19 @@
-/** The setup and the rows that both cases of `processes` share. They run the source, the earlier release and Calico. */
+/** The setup and the rows that the cases of `processes` share. They run the source, the earlier release and Calico. */
+import { writeFileSync } from "node:fs";
+import { must } from "@bulrush/base";
 import { waitFor } from "@bulrush/testkit";
 import { type BenchRow, digits } from "@bulrush/testkit/bench";
-import { earlierBundle } from "../../harness/earlier-release.ts";
+import { EARLIER, earlierBundle } from "../../harness/earlier-release.ts";
+import { track } from "../conntrack/track.ts";
 import { useChartSettings } from "./chart-settings.ts";
 import type { MixName } from "./mixes.ts";
+import type { Stack } from "./stack.ts";
 import { BenchTestbed } from "./testbed.ts";
 import type { Pod, SizeName } from "./workload.ts";
 
 export const MIB: number = 2 ** 20;
+export const TRACKED_CONNECTIONS = 20_000;
+export const CONNTRACK_SYSCTL = "/proc/sys/net/netfilter/nf_conntrack";
 
 /** The results of the source, the earlier release and Calico, which is the order of the stacks. */
 export type Values = readonly (number | undefined)[];
@@ -49,6 +55,12 @@ export async function waitForKernels(testbed: BenchTestbed, witness: Pod): Promi
   }
 }
 
+/** Fills a node's conntrack table with flows that outlast the run, and that belong to no pod. */
+export function trackConnections({ host, typhaHost }: Stack): void {
+  host.run(() => writeFileSync(`${CONNTRACK_SYSCTL}_udp_timeout`, "86400"));
+  track(host, typhaHost, TRACKED_CONNECTIONS);
+}
+
 type Figures = Omit<BenchRow, "bench" | "case" | "metric" | "unit">;
 
 /** Returns a row's figures, with the earlier release as `floor`, and the ratio to Calico. */
@@ -62,6 +74,17 @@ export function compare([value = Number.NaN, floor, reference]: Values, { limit,
     ...(hasRatio && limit !== undefined && { limit }),
     ...(valueLimit !== undefined && { valueLimit }),
   };
+}
+
+/** A row has one ratio, so a target against the earlier release needs a row of its own. */
+export function compareWithEarlier(
+  name: string,
+  condition: string,
+  [value, floor]: Values,
+  limit: number,
+): Figures & Pick<BenchRow, "metric"> {
+  const ratio = digits(must(value, "a result") / must(floor, "the earlier release's result"));
+  return { metric: `${name}, against ${EARLIER.version}, ${condition}`, ...compare([value, floor], {}), ratio, limit };
 }
 
 export function printRow(row: Omit<BenchRow, "bench">): void {

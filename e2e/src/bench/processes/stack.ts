@@ -18,6 +18,13 @@ import { nodeAddress, nodeName, type Pod } from "./workload.ts";
 /** Only Bulrush has a manager. */
 export type Role = "typha" | "agent" | "manager";
 
+type PodIdentity = Pick<Pod, "namespace" | "name" | "address">;
+
+export const HOST_MAC = "ee:ee:ee:ee:ee:ee";
+export const POD_MAC = "02:00:00:00:00:01";
+/** The next hop on a pod's link, in both directions. */
+const GATEWAY = "169.254.1.1";
+
 const START = { timeoutMs: 300_000, intervalMs: 100 } as const;
 /** The length of a clock tick in /proc, which is fixed on Linux. */
 const TICK_MS = 10;
@@ -232,18 +239,40 @@ export class Stack {
     for (const program of this.#running.values()) program.child.kill(signal);
   }
 
-  /** Creates the network namespace of a local pod, as a CNI plugin does. */
-  addPod(pod: Pick<Pod, "namespace" | "name" | "address">): NetNamespace {
-    return this.#attach(pod, deviceOf(pod));
+  /** Runs `ip` commands on the agent's host. */
+  ip(commands: readonly string[]): void {
+    ip(this.host, commands);
+  }
+
+  /**
+   * Creates the network namespace of a local pod, as a CNI plugin does, and then runs `commands` on the host. Static
+   * neighbors keep ARP out of the results.
+   */
+  addPod(pod: PodIdentity, device: string = deviceOf(pod), commands: readonly string[] = []): NetNamespace {
+    const namespace = NetNamespace.create(`${this.name}-${pod.name}`);
+    this.ip([
+      `link add ${device} up address ${HOST_MAC} type veth peer name eth0 address ${POD_MAC} netns ${namespace.name}`,
+      `neighbor add ${pod.address} lladdr ${POD_MAC} dev ${device}`,
+      ...commands,
+    ]);
+    ip(namespace, [
+      "link set eth0 up",
+      `address add ${pod.address}/32 dev eth0`,
+      `neighbor add ${GATEWAY} lladdr ${HOST_MAC} dev eth0`,
+      `route add default via ${GATEWAY} dev eth0 onlink`,
+    ]);
+    return namespace;
   }
 
   /** Creates the network namespace of another node's pod. Its packets arrive on a device that is not a workload's. */
-  addRemotePod(pod: Pick<Pod, "namespace" | "name" | "address">): NetNamespace {
+  addRemotePod(pod: PodIdentity): NetNamespace {
     const device = deviceOf(pod).replace("cali", "peer");
-    const namespace = this.#attach(pod, device);
-    // Without this route, reverse path filtering would expect the packets on the tunnel.
-    ip(this.host, [`route add ${pod.address}/32 dev ${device}`]);
-    return namespace;
+    // Without a route, reverse path filtering would expect the packets on the tunnel. Without a gateway, the route
+    // would look like that of a local pod.
+    return this.addPod(pod, device, [
+      `neighbor add ${GATEWAY} lladdr ${POD_MAC} dev ${device}`,
+      `route add ${pod.address}/32 via ${GATEWAY} dev ${device} onlink`,
+    ]);
   }
 
   /** True if an nftables set on the agent's host has the address. */
@@ -268,23 +297,6 @@ export class Stack {
 
   async stop(roles: readonly Role[] = this.roles): Promise<void> {
     for (const role of roles) await this.#running.get(role)?.stop("SIGKILL");
-  }
-
-  /** Connects a new namespace to the host. Static neighbors keep ARP out of the results. */
-  #attach(pod: Pick<Pod, "name" | "address">, device: string): NetNamespace {
-    const namespace = NetNamespace.create(`${this.name}-${pod.name}`);
-    const [gateway, hostMac, podMac] = ["169.254.1.1", "ee:ee:ee:ee:ee:ee", "02:00:00:00:00:01"];
-    ip(this.host, [
-      `link add ${device} up address ${hostMac} type veth peer name eth0 address ${podMac} netns ${namespace.name}`,
-      `neighbor add ${pod.address} lladdr ${podMac} dev ${device}`,
-    ]);
-    ip(namespace, [
-      "link set eth0 up",
-      `address add ${pod.address}/32 dev eth0`,
-      `neighbor add ${gateway} lladdr ${hostMac} dev eth0`,
-      `route add default via ${gateway} dev eth0 onlink`,
-    ]);
-    return namespace;
   }
 
   #pid(role: Role): number {

@@ -121,6 +121,14 @@ export class BenchTestbed {
     return this.stacks.filter(({ roles }) => roles.includes(role));
   }
 
+  /** Starts the processes of all stacks, one role after the other. */
+  async startAll(): Promise<void> {
+    for (const role of this.stacks[0].roles) {
+      this.progress(`starting each ${role}`);
+      await Promise.all(this.stacksWith(role).map((stack) => stack.start(role)));
+    }
+  }
+
   progress(message: string): void {
     process.stderr.write(`${this.#name}, ${process.uptime().toFixed(0)} s: ${message}\n`);
   }

@@ -89,7 +89,7 @@ export class Workload {
   /** A namespace whose pods the measured node admits. */
   readonly admittedNamespace: string;
   readonly #mix: Mix;
-  /** The pods that `reuseAddress` has created. */
+  /** The pods that `addSuccessor` has created. */
   readonly #successors: Pod[] = [];
   readonly #deleted = new Set<Pod>();
   /** The pods of each app that has a Service, by the app's number. */
@@ -127,7 +127,7 @@ export class Workload {
     for (let node = 0; node < this.size.nodes; node++) yield nodeObject(node);
     yield* this.#mix.objects;
     for (const app of this.#mix.apps) if (app.hasService) yield serviceObject(app);
-    for (const pod of this.pods) yield this.#pod(pod);
+    for (const pod of this.pods) yield this.podWrite(pod);
     for (const [pod] of this.#byService.values()) yield this.#slice(must(pod, "a pod"));
     for (const block of this.#byBlock.keys()) yield this.#block(block);
   }
@@ -138,18 +138,18 @@ export class Workload {
    */
   toggle(pod: Pod): readonly Write[] {
     if (!this.#deleted.delete(pod)) this.#deleted.add(pod);
-    return this.#fullEvent(pod);
+    return this.fullEvent(pod);
   }
 
-  /** Creates a pod of `sibling`'s app, with the node and the address of a deleted pod. Returns writes like `toggle`. */
-  reuseAddress(deleted: Pod, sibling: Pod): readonly Write[] {
+  /** Creates a pod of `sibling`'s app, with the node and the address of a deleted pod. */
+  addSuccessor(deleted: Pod, sibling: Pod): Pod {
     const { namespace, app, appNumber } = sibling;
     const name = `${app}-successor-${this.#successors.length}`;
     const pod = { ...deleted, namespace, app, appNumber, name, uid: uidOf(name) };
     this.#successors.push(pod);
     this.#byService.get(appNumber)?.push(pod);
     this.#byBlock.get(blockOf(pod))?.push(pod);
-    return this.#fullEvent(pod);
+    return pod;
   }
 
   isRunning(pod: Pod): boolean {
@@ -168,7 +168,7 @@ export class Workload {
 
   /** Returns a write of a running pod that changes only its conditions, which no policy reads. `serial` makes it unique. */
   touch(pod: Pod, serial: number): Write {
-    const [key, object] = this.#pod(pod);
+    const [key, object] = this.podWrite(pod);
     const { status } = object as { readonly status: { readonly conditions: readonly object[] } };
     const lastTransitionTime = timeOf(serial);
     const conditions = status.conditions.map((condition) => ({ ...condition, lastTransitionTime }));
@@ -199,16 +199,17 @@ export class Workload {
     return [...this.#byBlock.keys().map((block) => this.#block(block)), poolObject()].map(deletionOf);
   }
 
-  #fullEvent(pod: Pod): readonly Write[] {
+  /** Returns the writes of a pod's present state, like {@link toggle}. */
+  fullEvent(pod: Pod): readonly Write[] {
     const slices = this.#byService.has(pod.appNumber) ? [this.#slice(pod)] : [];
-    return [this.#pod(pod), ...slices, this.#block(blockOf(pod))];
+    return [this.podWrite(pod), ...slices, this.#block(blockOf(pod))];
   }
 
   #running(pods: readonly Pod[] = []): Pod[] {
     return pods.filter((pod) => this.isRunning(pod));
   }
 
-  #pod(pod: Pod): Write {
+  podWrite(pod: Pod): Write {
     return [`/registry/pods/${pod.namespace}/${pod.name}`, this.#deleted.has(pod) ? undefined : objectOf(pod)];
   }
 
@@ -347,9 +348,20 @@ function nodeObject(node: number, heartbeat = 0): Write {
   };
   const addresses = [{ type: "InternalIP", address: nodeAddress(node) }];
   const status = { ...kubeletStatus(timeOf(heartbeat)), addresses };
-  // The chart expects an agent on each Linux node, and a rollout would wait for the nodes that have none here.
-  const labels = node === 0 ? { "kubernetes.io/os": "linux" } : {};
+  const labels = nodeLabels(node);
   return stored("minions", "v1", "Node", { name: nodeName(node), labels, annotations }, { status });
+}
+
+/** Returns a Node of a cluster whose network plugin uses pod CIDRs. */
+export function nodeWithPodCidr(node: number, podCIDR = `${podAddress(node * NODE_ADDRESSES)}/25`): Write {
+  const status = { addresses: [{ type: "InternalIP", address: nodeAddress(node) }] };
+  const spec = { podCIDR, podCIDRs: [podCIDR] };
+  return stored("minions", "v1", "Node", { name: nodeName(node), labels: nodeLabels(node) }, { spec, status });
+}
+
+/** The chart expects an agent on each Linux node, and a rollout would wait for the nodes that have none here. */
+function nodeLabels(node: number): object {
+  return node === 0 ? { "kubernetes.io/os": "linux" } : {};
 }
 
 function serviceObject({ namespace, app }: App): Write {

@@ -10,9 +10,9 @@ export const CLUSTERS: Readonly<Record<string, string>> = {
 };
 
 /** The conditions that a metric's name ends with. Most have one client per Typha, and name none. */
-const SUFFIX = /, (250 clients|default install)$/;
+const SUFFIX = /, (250 clients|default install|working node)$/;
 
-type Condition = "one client" | "250 clients" | "default install";
+type Condition = "one client" | "250 clients" | "default install" | "working node";
 
 /** Returns a cluster's rows, with those of each process together. */
 export function sortedRows({ sizes }: Results, size: string): BenchRow[] {

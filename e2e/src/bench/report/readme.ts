@@ -16,7 +16,8 @@ interface Comparison {
 
 /** Returns a measured result. Throws if the run lacks it. */
 function measured(results: Results, size: SizeName, metric: string): Comparison {
-  const found = rowsOf(results).find((row) => row.case["size"] === size && row.metric === metric);
+  const uniform = rowsOf(results).filter((row) => row.case["mix"] !== "tenant");
+  const found = uniform.find((row) => row.case["size"] === size && row.metric === metric);
   const { value, reference, unit } = must(found, `"${metric}" of the ${size} cluster in processes.jsonl`);
   return { size, unit, bulrush: value, calico: must(reference, `Calico's "${metric}" in processes.jsonl`) };
 }

@@ -1,6 +1,6 @@
 /** The cost of a whole default install, computed from the per-process figures of `processes`. */
 import { must } from "@bulrush/base";
-import { typhaReplicas } from "../processes/install-shape.ts";
+import { processCounts } from "../processes/install-shape.ts";
 import { countsOf, SIZES } from "../processes/workload.ts";
 import { NOT_MEASURED, table } from "./markdown.ts";
 import { formatNumber, type Results } from "./results.ts";
@@ -41,7 +41,7 @@ export function totalsOf({ sizes }: Results): Total[] {
     const between = (read: (cluster: (typeof measured)[number]) => number): number =>
       (1 - weight) * read(below) + weight * read(above);
     return (["bulrush", "calico"] as const).map((stack): Total => {
-      const counts = { agent: nodes, typha: typhaReplicas(stack, nodes), ...(stack === "bulrush" && { manager: 1 }) };
+      const counts = Object.entries(processCounts(stack, nodes)).filter(([, count]) => count > 0);
       const figure = (metric: string): number =>
         between(({ rows }) => {
           const { value, reference } = rows.find((row) => row.metric === metric) ?? {};
@@ -51,7 +51,7 @@ export function totalsOf({ sizes }: Results): Total[] {
           return own;
         });
       const sum = (metric: string): number =>
-        Object.entries(counts).reduce((total, [role, count]) => total + count * figure(`${role} ${metric}`), 0);
+        counts.reduce((total, [role, count]) => total + count * figure(`${role} ${metric}`), 0);
       const [millicores, mebibytes] = [sum(METRICS.millicores), sum(METRICS.mebibytes)];
       const privateMebibytes = hasPrivate ? sum(METRICS.privateMebibytes) : undefined;
       return {
