@@ -31,10 +31,16 @@ export interface LocalWorkload {
   readonly otherVeths?: Sandbox["otherVeths"];
   /** The CIDRs of both families that the host routes through a bridged pod. The pod's policy applies to them. */
   readonly subnets?: readonly string[] | undefined;
+  /** Set while the pod lacks the veth that another CNI plugin gives it. It then has no rules for `endpoint.name`. */
+  readonly isDetached?: true;
 }
 
 /** A workload whose veth is a bridge port. */
 export type BridgedWorkload = LocalWorkload & { readonly attachment: Extract<Attachment, { kind: "bridged" }> };
+
+function isBridged(workload: LocalWorkload): workload is BridgedWorkload {
+  return workload.attachment?.kind === "bridged";
+}
 
 const canonicalAddresses = memoizeByIdentity(({ ipv4_nets, ipv6_nets }: DataplaneWorkloadEndpoint): readonly string[] =>
   [...ipv4_nets, ...ipv6_nets].flatMap((net) => {
@@ -54,8 +60,9 @@ export function allAddressesOf({ endpoint, otherVeths }: LocalWorkload): string[
   return [...addressesOf(endpoint), ...(otherVeths?.addresses ?? [])];
 }
 
-function interfacesOf({ endpoint, otherVeths }: LocalWorkload): string[] {
-  return [endpoint.name, ...(otherVeths?.names ?? [])].filter(isValidInterfaceName);
+function interfacesOf({ endpoint, isDetached, otherVeths }: LocalWorkload): string[] {
+  const primary = isDetached ? [] : [endpoint.name];
+  return [...primary, ...(otherVeths?.names ?? [])].filter(isValidInterfaceName);
 }
 
 /** Returns the IPv6 link-local address that the kernel derives from a bridged pod's MAC address (RFC 4291, appendix A). */
@@ -94,7 +101,10 @@ export function workloadKey(id: WorkloadEndpointID): string {
 export class WorkloadEndpoints {
   /** Emits an interface name when an endpoint that claims the interface is added, updated or removed. */
   readonly onInterfaceChange: Listeners<string> = new Listeners();
+  /** Emits the key of an endpoint that is added, updated or removed. */
+  readonly onChange: Listeners<string> = new Listeners();
   readonly #byKey = new Map<string, LocalWorkload>();
+  readonly #bridged = new Map<string, BridgedWorkload>();
   readonly #claims = new Map<string, string[]>();
   #allowsUnknownPods = false;
 
@@ -109,9 +119,19 @@ export class WorkloadEndpoints {
     else if (message.msg === "UnknownPodsUpdate") this.#allowsUnknownPods = message.areAllowed;
   }
 
+  /** Returns the endpoint with a {@link workloadKey}. */
+  get(key: string): LocalWorkload | undefined {
+    return this.#byKey.get(key);
+  }
+
+  /** Returns the keys of the endpoints that claim the interface, whether or not one of them owns it. */
+  claimantsOf(interfaceName: string): readonly string[] {
+    return this.#claims.get(interfaceName) ?? [];
+  }
+
   /** Returns the endpoint that owns the interface, if any. */
   ownerOf(interfaceName: string): LocalWorkload | undefined {
-    const keys = this.#claims.get(interfaceName) ?? [];
+    const keys = this.claimantsOf(interfaceName);
     if (keys.length <= 1) return this.#byKey.get(keys[0] ?? "");
     const claimants = keys.flatMap((key) => this.#byKey.get(key) ?? []);
     const confirmed = claimants.filter(({ endpoint }) => !hasUnconfirmedAddresses(endpoint));
@@ -130,9 +150,7 @@ export class WorkloadEndpoints {
 
   /** Returns the endpoints that are attached to a bridge. */
   bridged(): BridgedWorkload[] {
-    return [...this.#byKey.values()].filter(
-      (workload): workload is BridgedWorkload => workload.attachment?.kind === "bridged",
-    );
+    return [...this.#bridged.values()];
   }
 
   /** Returns all local workload endpoints, including those that lost a conflict over an interface name. */
@@ -147,6 +165,8 @@ export class WorkloadEndpoints {
     const previous = this.#byKey.get(key);
     if (previous !== undefined && interfacesOf(previous).some((name) => !names.includes(name))) this.#remove(key);
     this.#byKey.set(key, workload);
+    setOrDelete(this.#bridged, key, isBridged(workload) ? workload : undefined);
+    this.onChange.notify(key);
     for (const name of names) {
       const claims = this.#claims.get(name) ?? [];
       if (!claims.includes(key)) this.#claims.set(name, [...claims, key].sort(compareStrings));
@@ -158,6 +178,8 @@ export class WorkloadEndpoints {
     const workload = this.#byKey.get(key);
     if (workload === undefined) return;
     this.#byKey.delete(key);
+    this.#bridged.delete(key);
+    this.onChange.notify(key);
     for (const name of interfacesOf(workload)) {
       const claims = (this.#claims.get(name) ?? []).filter((other) => other !== key);
       setOrDelete(this.#claims, name, claims.length === 0 ? undefined : claims);

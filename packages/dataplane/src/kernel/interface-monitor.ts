@@ -1,4 +1,4 @@
-import { type CancelTimer, type Clock, must, unreachable } from "@bulrush/base";
+import { addMember, type CancelTimer, type Clock, must, removeMember, unreachable } from "@bulrush/base";
 import type { InterfaceAddress, Link, Neighbor, RouteEvent, RouteMonitor } from "@bulrush/netlink";
 import type { Interface, Interfaces } from "./interfaces.ts";
 import type { Kernel } from "./kernel.ts";
@@ -19,6 +19,8 @@ export interface InterfaceMonitorOptions {
    * Called when an interface's routes may have changed, even if the monitor reports no change to the interface itself.
    */
   readonly onTouched: (name: string) => void;
+  /** Called after an interface has changed in `interfaces`. `address` is set if the change only added that address. */
+  readonly onChanged?: (name: string, address: string | undefined) => void;
   /** Called after the resync that follows lost netlink notifications. Any route may have changed in the meantime. */
   readonly onEventsLost: () => void;
   /** Called immediately, without debouncing, when a route changes or an interface loses an address. */
@@ -60,10 +62,12 @@ interface TrackedLink {
  * that name's entry is not updated.
  *
  * Invariant: `#links` is the last kernel listing with all later events applied. A link with `awaitsUpEvent` is newer still.
+ * `#byName` has the same links.
  */
 export class InterfaceMonitor {
   readonly #options: InterfaceMonitorOptions;
   readonly #links = new Map<number, TrackedLink>();
+  readonly #byName = new Map<string, Set<TrackedLink>>();
   #monitor: RouteMonitor | undefined;
 
   constructor(options: InterfaceMonitorOptions) {
@@ -112,6 +116,12 @@ export class InterfaceMonitor {
   /** Returns the links as the kernel last reported them. A link's object is replaced whenever it changes. */
   links(): Link[] {
     return [...this.#links.values()].map(({ link }) => link);
+  }
+
+  /** Returns a link as the kernel last reported it. Of two links with the same name, it returns the newer. */
+  link(indexOrName: number | string): Link | undefined {
+    if (typeof indexOrName === "number") return this.#links.get(indexOrName)?.link;
+    return [...(this.#byName.get(indexOrName) ?? [])].at(-1)?.link;
   }
 
   async stop(): Promise<void> {
@@ -171,14 +181,16 @@ export class InterfaceMonitor {
   #onLink(link: Link): void {
     const tracked = this.#links.get(link.index);
     if (tracked === undefined) {
-      this.#links.set(link.index, {
+      const added: TrackedLink = {
         link,
         up: link.running,
         cancelDown: undefined,
         awaitsUpEvent: false,
         addresses: new Map(),
         pendingRemovals: new Map(),
-      });
+      };
+      this.#links.set(link.index, added);
+      addMember(this.#byName, link.name, added);
       this.#publish(link.name);
       return;
     }
@@ -196,6 +208,8 @@ export class InterfaceMonitor {
         this.#publish(tracked.link.name);
       });
     if (oldName !== link.name) {
+      removeMember(this.#byName, oldName, tracked);
+      addMember(this.#byName, link.name, tracked);
       this.#publish(oldName);
       this.#options.onTouched(oldName);
     }
@@ -207,12 +221,13 @@ export class InterfaceMonitor {
     if (tracked === undefined) return;
     cancelTimers(tracked);
     this.#links.delete(link.index);
+    removeMember(this.#byName, tracked.link.name, tracked);
     this.#publish(tracked.link.name);
   }
 
   #onAddress(address: InterfaceAddress): void {
     const tracked = this.#recordAddress(address);
-    if (tracked !== undefined) this.#publish(tracked.link.name);
+    if (tracked !== undefined) this.#publish(tracked.link.name, address.address);
   }
 
   /** Records an address on its link and cancels any pending removal of it. */
@@ -244,11 +259,11 @@ export class InterfaceMonitor {
     if (name !== undefined && !address.includes(":")) this.#options.onTouched(name);
   }
 
-  #publish(name: string): void {
-    const candidates = [...this.#links.values()].filter(({ link }) => link.name === name);
-    const [only, second] = candidates;
+  #publish(name: string, addedAddress?: string): void {
+    const [only, second] = this.#byName.get(name) ?? [];
     if (second !== undefined) return;
-    this.#options.interfaces.put(name, only === undefined ? undefined : this.#toInterface(only));
+    const hasChanged = this.#options.interfaces.put(name, only === undefined ? undefined : this.#toInterface(only));
+    if (hasChanged) this.#options.onChanged?.(name, addedAddress);
   }
 
   #toInterface({ link, up, addresses }: TrackedLink): Interface {

@@ -26,6 +26,11 @@ export function isWorkloadInterface(name: string, prefixes: readonly string[]): 
   return prefixes.some((prefix) => name.startsWith(prefix));
 }
 
+/** Returns true for a name that the ptp and bridge CNI plugins give a veth. Docker's names are one digit shorter. */
+export function isCniVethName(name: string): boolean {
+  return /^veth[0-9a-f]{8}$/.test(name);
+}
+
 /**
  * Returns the fixed ranges from which the AWS VPC CNI numbers each pod's second veth, if the prefixes are that plugin's.
  * That veth has a random name, so only its address identifies it until the agent has seen the pod's sandbox.

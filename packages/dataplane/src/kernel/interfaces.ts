@@ -34,10 +34,10 @@ export class Interfaces {
     return this.#byName.values();
   }
 
-  /** Stores an interface, or removes it if `current` is `undefined`. Notifies listeners only if something changed. */
-  put(name: string, current: Interface | undefined): void {
+  /** Stores an interface, or removes it if `current` is `undefined`. If something changed, notifies listeners and returns true. */
+  put(name: string, current: Interface | undefined): boolean {
     const before = this.#byName.get(name);
-    if (isDeepStrictEqual(before, current)) return;
+    if (isDeepStrictEqual(before, current)) return false;
     if (before !== undefined && this.#byIndex.get(before.index) === before) this.#byIndex.delete(before.index);
     if (current === undefined) this.#byName.delete(name);
     else {
@@ -45,5 +45,6 @@ export class Interfaces {
       this.#byIndex.set(current.index, current);
     }
     this.onChange.notify(name);
+    return true;
   }
 }

@@ -47,12 +47,18 @@ export interface Step {
   readonly reconciler: Reconciler;
   /** The periodic refresh that resyncs this reconciler. Defaults to "routes". */
   readonly refresh?: RefreshGroup;
-  /** Set if the reconciler depends on IP set members or released addresses. Only these run in a partial apply. */
-  readonly followsPeers?: true;
+  /** Set if the reconciler depends on IP set members, released addresses or the timers of starting pods. */
+  readonly inPartialApply?: true;
+}
+
+interface Reconcilers {
+  /** All reconcilers, in the order in which they run. */
+  readonly steps: readonly Step[];
+  readonly pods: Pick<PodAttachments, "awaitsRuntime">;
 }
 
 /**
- * Creates all reconcilers and returns them in the order in which they run. Each one can read the messages, the
+ * Creates all reconcilers. Each one can read the messages, the
  * interfaces and the workload endpoints. The diagram shows all other data that flows between them.
  *
  *     pod-discovery ──pod network──> policy ─┬─ tables, enforcement gaps ──> flow-recheck
@@ -77,7 +83,7 @@ export function createReconcilers(
   events: DataplaneEvents,
   replacedByStaged: () => ReadonlySet<string>,
   detectLinkUp: (name: string) => void,
-): Step[] {
+): Reconcilers {
   const { config, endpoints, interfaces } = host;
   const families = enabledFamilies(config);
 
@@ -131,32 +137,32 @@ export function createReconcilers(
   const role = new HostRole(config);
   const bootGuard = new BootGuard(host, hostEndpoints);
 
-  return [
+  const steps: Step[] = [
     { name: "host-role", reconciler: role },
 
     // The following reconcilers run before the policy rules change. A reused pod address must first lose its route and
     // conntrack entries, because the new pod's chains accept established flows.
     { name: "pod-discovery", reconciler: pods },
-    { name: "packet-hold", reconciler: hold },
+    { name: "packet-hold", reconciler: hold, inPartialApply: true },
     { name: "tunnel-discovery", reconciler: tunnels },
     { name: "underlay", reconciler: underlay },
     { name: "cluster-routes", reconciler: new ClusterRoutes(config, interfaces, underlay, routes.tables, vxlan) },
     { name: "route-release", reconciler: { apply: (context) => routes.release(context) } },
-    { name: "address-purge", reconciler: { apply: (context) => released.purge(context) }, followsPeers: true },
-    { name: "domain-names", reconciler: domainNames, followsPeers: true },
+    { name: "address-purge", reconciler: { apply: (context) => released.purge(context) }, inPartialApply: true },
+    { name: "domain-names", reconciler: domainNames, inPartialApply: true },
     { name: "flow-log-table", reconciler: { apply: () => flowLog?.updateTable(pods.discovery?.network) } },
-    { name: "drop-counts", reconciler: { apply: () => drops.countOthers() } },
+    { name: "drop-counts", reconciler: { apply: () => drops.countOthers(recheck.hasBlockedFlows) } },
 
     // The policy reconciler throws if it cannot program the nftables rules, so later reconcilers can assume that the
     // rules are in place.
-    { name: "policy", reconciler: policy, refresh: "nftables", followsPeers: true },
+    { name: "policy", reconciler: policy, refresh: "nftables", inPartialApply: true },
     { name: "drop-watch", reconciler: drops },
     { name: "flow-log", reconciler: flowLog ?? {} },
     { name: "pod-report", reconciler: { apply: (context) => pods.report(context) } },
     {
       name: "domain-names-report",
       reconciler: { apply: (context) => domainNames.afterPolicy(context) },
-      followsPeers: true,
+      inPartialApply: true,
     },
     { name: "startup-block", reconciler: new TemporaryRulesRemoval(STARTUP_TABLE) },
     { name: "boot-guard", reconciler: bootGuard },
@@ -167,8 +173,8 @@ export function createReconcilers(
     { name: "host-sysctls", reconciler: new HostSysctls(config, role), refresh: "interfaces" },
     ...[...vxlan.values()].map((reconciler) => ({ name: "vxlan", reconciler })),
     { name: "routes", reconciler: routes },
-    { name: "flow-recheck", reconciler: recheck, followsPeers: true },
-    { name: "released-addresses", reconciler: released, followsPeers: true },
+    { name: "flow-recheck", reconciler: recheck, inPartialApply: true },
+    { name: "released-addresses", reconciler: released, inPartialApply: true },
     { name: "ipip", reconciler: ipip },
     { name: "tunnel-interfaces", reconciler: new TunnelInterfaces([...vxlan.values(), ipip], detectLinkUp) },
     { name: "checksum-offload", reconciler: new ChecksumOffload(config, [...vxlan.values(), ipip]) },
@@ -177,7 +183,7 @@ export function createReconcilers(
     { name: "mtu-file", reconciler: new MtuFile(config, underlay) },
     { name: "interface-sysctls", reconciler: sysctls, refresh: "interfaces" },
     { name: "iptables-takeover", reconciler: new IptablesTakeover(host) },
-    { name: "packet-release", reconciler: { apply: () => hold.reinject() } },
+    { name: "packet-release", reconciler: { apply: () => hold.reinject() }, inPartialApply: true },
 
     // Health checks and status reports run last, so that they see the result of this apply.
     { name: "forwarding-check", reconciler: new ForwardingCheck(host) },
@@ -187,4 +193,5 @@ export function createReconcilers(
     { name: "host-check", reconciler: new HostCheck(host, role, hostEndpoints, bootGuard) },
     { name: "endpoint-status", reconciler: new EndpointStatuses({ ...host, hostEndpoints, routes, sysctls }) },
   ];
+  return { steps, pods };
 }

@@ -1,7 +1,7 @@
 import { pushAll } from "@bulrush/base";
 import type { EndpointStatus, FromDataplane } from "../../api/status.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
-import { type LocalWorkload, workloadKey } from "../../core/workload-endpoints.ts";
+import type { LocalWorkload } from "../../core/workload-endpoints.ts";
 import type { HostEndpointsManager } from "../policy/managers/host-endpoints-manager.ts";
 import type { RoutesManager } from "../routes/routes-manager.ts";
 import type { InterfaceSysctls } from "../sysctls/interface-sysctls.ts";
@@ -13,12 +13,19 @@ interface EndpointStatusInputs extends Pick<Host, "config" | "endpoints" | "inte
   readonly sysctls: InterfaceSysctls;
 }
 
-/** Reports changes of endpoint status to the agent and in status files. Must run after policy, routes and sysctls. */
+/**
+ * Reports changes of endpoint status to the agent and in status files. Must run after policy, routes and sysctls.
+ *
+ * Invariant: a workload endpoint that is in neither `#dirty` nor the claims of `#dirtyInterfaces` has been reported.
+ */
 export class EndpointStatuses implements Reconciler {
   readonly #inputs: EndpointStatusInputs;
   readonly #workloads = new Map<string, Extract<FromDataplane, { msg: "WorkloadEndpointStatusUpdate" }>>();
   /** The keys of the endpoints that do not own their interface. */
-  #losers = new Set<string>();
+  readonly #losers = new Set<string>();
+  /** The keys of the endpoints to check in the next apply. */
+  readonly #dirty = new Set<string>();
+  readonly #dirtyInterfaces = new Set<string>();
   readonly #files: StatusFiles | undefined;
   readonly #hosts = new Map<string, EndpointStatus>();
 
@@ -26,56 +33,63 @@ export class EndpointStatuses implements Reconciler {
     this.#inputs = inputs;
     const prefix = inputs.config.EndpointStatusPathPrefix;
     this.#files = prefix === "" ? undefined : new StatusFiles(prefix);
+    inputs.endpoints.onChange.add((key) => this.#dirty.add(key));
+    for (const changes of [inputs.endpoints.onInterfaceChange, inputs.interfaces.onChange])
+      changes.add((name) => this.#dirtyInterfaces.add(name));
   }
 
   apply(context: ApplyContext): void {
-    const up: LocalWorkload[] = [];
-    pushAll(context.messages, [...this.#workloadChanges(up), ...this.#hostChanges()]);
-    this.#files?.apply(
-      context,
-      up.filter(({ endpoint }) => this.#inputs.routes.hasAttemptedRoutes(endpoint.name)),
-    );
-    this.#logInterfaceConflicts(context);
-  }
-
-  #logInterfaceConflicts({ log }: ApplyContext): void {
-    const { endpoints } = this.#inputs;
-    const losers = [...endpoints.all()].filter((workload) => endpoints.ownerOf(workload.endpoint.name) !== workload);
-    for (const { endpoint, id } of losers)
-      if (!this.#losers.has(workloadKey(id)))
-        log("warn", "Endpoint has no network because its interface name is invalid or another endpoint has it", {
-          workload: id.workload,
-          interface: endpoint.name,
-        });
-    this.#losers = new Set(losers.map(({ id }) => workloadKey(id)));
-  }
-
-  /** Returns the changed statuses, and adds the workloads that are up to `upWorkloads`. */
-  #workloadChanges(upWorkloads: LocalWorkload[]): FromDataplane[] {
-    const { endpoints, interfaces, sysctls } = this.#inputs;
-    const messages: FromDataplane[] = [];
-    const seen = new Set<string>();
-    for (const workload of endpoints.all()) {
-      const key = workloadKey(workload.id);
-      seen.add(key);
-      const { name, state } = workload.endpoint;
-      const owns = endpoints.ownerOf(name) === workload;
-      const up = owns && state === "active" && interfaces.get(name)?.up === true && sysctls.isConfigured(name);
-      if (up) upWorkloads.push(workload);
-      const status: EndpointStatus = up ? "up" : "down";
-      const discovered = workload.attachment === undefined ? {} : { discoveredInterface: name };
-      const previous = this.#workloads.get(key);
-      if (previous?.status === status && previous.discoveredInterface === discovered.discoveredInterface) continue;
-      const message = { msg: "WorkloadEndpointStatusUpdate", id: workload.id, status, ...discovered } as const;
-      this.#workloads.set(key, message);
-      messages.push(message);
+    const { endpoints, sysctls } = this.#inputs;
+    for (const name of [...this.#dirtyInterfaces, ...sysctls.pending])
+      for (const key of endpoints.claimantsOf(name)) this.#dirty.add(key);
+    this.#dirtyInterfaces.clear();
+    for (const key of this.#dirty) {
+      const workload = endpoints.get(key);
+      if (workload === undefined) this.#reportRemoval(key, context);
+      else this.#reportWorkload(key, workload, context);
     }
-    for (const [key, { id }] of this.#workloads)
-      if (!seen.has(key)) {
-        this.#workloads.delete(key);
-        messages.push({ msg: "WorkloadEndpointStatusRemove", id });
-      }
-    return messages;
+    pushAll(context.messages, this.#hostChanges());
+    this.#files?.apply(context);
+  }
+
+  #reportRemoval(key: string, { messages }: ApplyContext): void {
+    const id = this.#workloads.get(key)?.id;
+    for (const keys of [this.#workloads, this.#losers, this.#dirty]) keys.delete(key);
+    if (id === undefined) return;
+    this.#files?.set(id, undefined);
+    messages.push({ msg: "WorkloadEndpointStatusRemove", id });
+  }
+
+  #reportWorkload(key: string, workload: LocalWorkload, context: ApplyContext): void {
+    const { endpoints, interfaces, routes, sysctls } = this.#inputs;
+    const { name, state } = workload.endpoint;
+    const owns = endpoints.ownerOf(name) === workload;
+    if (owns || workload.isDetached) this.#losers.delete(key);
+    else this.#logConflict(key, workload, context);
+
+    const isActive = owns && state === "active" && interfaces.get(name)?.up === true;
+    const isUp = isActive && sysctls.isConfigured(name);
+    const isProgrammed = isUp && routes.hasAttemptedRoutes(name);
+    this.#files?.set(workload.id, isProgrammed ? workload.endpoint : undefined);
+    // No event announces the end of a wait for sysctls or routes.
+    if (isProgrammed || !isActive) this.#dirty.delete(key);
+
+    const status: EndpointStatus = isUp ? "up" : "down";
+    const discovered = workload.attachment === undefined ? {} : { discoveredInterface: name };
+    const previous = this.#workloads.get(key);
+    if (previous?.status === status && previous.discoveredInterface === discovered.discoveredInterface) return;
+    const message = { msg: "WorkloadEndpointStatusUpdate", id: workload.id, status, ...discovered } as const;
+    this.#workloads.set(key, message);
+    context.messages.push(message);
+  }
+
+  #logConflict(key: string, { endpoint, id }: LocalWorkload, { log }: ApplyContext): void {
+    if (this.#losers.has(key)) return;
+    this.#losers.add(key);
+    log("warn", "Endpoint has no network because its interface name is invalid or another endpoint has it", {
+      workload: id.workload,
+      interface: endpoint.name,
+    });
   }
 
   #hostChanges(): FromDataplane[] {

@@ -47,7 +47,7 @@ describe("endpoint sysctls and status", () => {
   beforeEach(() => setUp());
 
   const link = (name: string, index: number, up: boolean, ...addresses: readonly string[]): void =>
-    interfaces.put(name, { name, index, up, mtu: 1500, addresses: new Set(addresses) });
+    void interfaces.put(name, { name, index, up, mtu: 1500, addresses: new Set(addresses) });
   const run = (reconciler: Reconciler, sysctls = kernel, routes = new FakeRoutes()) => {
     const { failures, logs, repair } = runApply({ sysctls, routes }, (context) => reconciler.apply?.(context));
     warnings.push(...logs);

@@ -26,7 +26,9 @@ describe("status file names", () => {
   for (const [parts, name] of NAMES)
     it(`encodes an endpoint ID as "${name}"`, () => {
       const files = new FakeFiles();
-      runApply({ files }, (context) => new StatusFiles("/run").apply(context, [{ id: parts, endpoint }]));
+      const status = new StatusFiles("/run");
+      status.set(parts, endpoint);
+      runApply({ files }, (context) => status.apply(context));
       assert.deepEqual(files.list("/run/endpoint-status"), [name]);
     });
 });
@@ -34,8 +36,13 @@ describe("status file names", () => {
 describe("StatusFiles", () => {
   let files: FakeFiles;
   let status: StatusFiles;
-  const apply = (up: LocalWorkload[], nowMs: number) =>
-    runApply({ files }, (context) => status.apply(context, up), nowMs);
+  let wasUp: LocalWorkload[] = [];
+  const apply = (up: LocalWorkload[], nowMs: number) => {
+    for (const { id } of wasUp) status.set(id, undefined);
+    for (const workload of up) status.set(workload.id, workload.endpoint);
+    wasUp = up;
+    return runApply({ files }, (context) => status.apply(context), nowMs);
+  };
   beforeEach(() => {
     files = new FakeFiles();
     status = new StatusFiles("/var/run/calico/");

@@ -1,4 +1,4 @@
-import { getOrInsert, messageOf } from "@bulrush/base";
+import { messageOf, setOrDelete } from "@bulrush/base";
 import type { WorkloadEndpointID } from "@bulrush/proto";
 import type { ApplyContext } from "../../core/reconciler.ts";
 import type { LocalWorkload } from "../../core/workload-endpoints.ts";
@@ -14,23 +14,24 @@ const RESYNC_INTERVAL_MS = 10_000;
 /** The backoff between attempts to write the status files stops growing at `maxMs`. */
 const RETRY = { initialMs: 50, maxMs: 5000 } as const;
 
-/** Every apply needs the name of every endpoint's file. */
-const fileNames = new WeakMap<WorkloadEndpointID, string>();
-
 /** Returns the name of an endpoint's status file, such as "k8s default%2Fpod1 eth0". */
 function statusFileName(id: WorkloadEndpointID): string {
-  return getOrInsert(fileNames, id, () => [id.orchestrator, id.workload, id.endpoint].map(escapeSegment).join(" "));
+  return [id.orchestrator, id.workload, id.endpoint].map(escapeSegment).join(" ");
 }
 
 /**
  * Maintains a status file for each workload endpoint whose policy, routes and sysctls are programmed. The CNI plugin
  * waits for this file before it lets the pod start. No file is written or deleted before the dataplane is in sync.
  *
- * Invariant: `#written` holds the last known content of the directory, by file name.
+ * Invariant: `#written` holds the last known content of the directory, by file name. It matches `#desired`, except
+ * for the names in `#dirty`.
  */
 export class StatusFiles {
   readonly #directory: string;
-  readonly #written = new Map<string, { readonly endpoint: unknown; readonly text: string }>();
+  /** The text of each file that should exist, by file name. */
+  readonly #desired = new Map<string, string>();
+  readonly #written = new Map<string, string>();
+  readonly #dirty = new Set<string>();
   #lastErrors = new Set<string>();
   #nextResyncMs = 0;
   #retryMs: number = RETRY.initialMs;
@@ -40,15 +41,20 @@ export class StatusFiles {
     this.#directory = statusDirectory(prefix);
   }
 
+  /** Makes the next apply write an endpoint's file, or remove it if `endpoint` is undefined. */
+  set(id: WorkloadEndpointID, endpoint: LocalWorkload["endpoint"] | undefined): void {
+    const name = statusFileName(id);
+    setOrDelete(this.#desired, name, endpoint && statusText(endpoint));
+    this.#dirty.add(name);
+  }
+
   /**
-   * Writes status files for the endpoints in `up` and removes all other files. Call only once the dataplane is in sync.
+   * Writes the files of the endpoints that are set, and removes all other files. Call only once the dataplane is in sync.
    * A failure on one file does not affect the others. Never throws.
    */
-  apply(context: ApplyContext, up: Iterable<LocalWorkload>): void {
+  apply(context: ApplyContext): void {
     const { files } = context.kernel;
     const { nowMs } = context;
-    const desired = new Map<string, LocalWorkload>();
-    for (const workload of up) desired.set(statusFileName(workload.id), workload);
     const errors = new Set<string>();
     const attempt = (step: () => void): void => {
       try {
@@ -57,22 +63,9 @@ export class StatusFiles {
         errors.add(messageOf(error));
       }
     };
-    if (nowMs >= this.#nextResyncMs) attempt(() => this.#resync(files, desired, attempt));
-    for (const name of this.#written.keys())
-      if (!desired.has(name))
-        attempt(() => {
-          files.remove(this.#pathOf(name));
-          this.#written.delete(name);
-        });
-    for (const [name, { endpoint }] of desired) {
-      const written = this.#written.get(name);
-      if (written?.endpoint === endpoint) continue;
-      attempt(() => {
-        const text = statusText(endpoint);
-        if (written?.text !== text) files.write(this.#pathOf(name), text);
-        this.#written.set(name, { endpoint, text });
-      });
-    }
+    if (nowMs >= this.#nextResyncMs) attempt(() => this.#resync(files, attempt));
+    for (const name of this.#dirty) attempt(() => this.#update(files, name));
+
     // File errors do not fail the apply: a missing file delays only its own pod and has its own retry schedule.
     const newErrors = [...errors].filter((error) => !this.#lastErrors.has(error)).slice(0, 10);
     if (newErrors.length > 0)
@@ -90,18 +83,24 @@ export class StatusFiles {
     context.requeueAt(this.#nextResyncMs);
   }
 
+  #update(files: HostFiles, name: string): void {
+    const text = this.#desired.get(name);
+    if (text !== this.#written.get(name)) {
+      if (text === undefined) files.remove(this.#pathOf(name));
+      else files.write(this.#pathOf(name), text);
+    }
+    setOrDelete(this.#written, name, text);
+    this.#dirty.delete(name);
+  }
+
   /** Reads the directory, removes stale status files, and records which files are already correct. */
-  #resync(files: HostFiles, desired: ReadonlyMap<string, LocalWorkload>, attempt: (step: () => void) => void): void {
+  #resync(files: HostFiles, attempt: (step: () => void) => void): void {
     this.#written.clear();
+    for (const name of this.#desired.keys()) this.#dirty.add(name);
     for (const name of files.list(this.#directory))
       attempt(() => {
-        const workload = desired.get(name);
-        if (workload === undefined) {
-          files.remove(this.#pathOf(name));
-          return;
-        }
-        const text = files.read(this.#pathOf(name));
-        if (text === statusText(workload.endpoint)) this.#written.set(name, { endpoint: workload.endpoint, text });
+        if (this.#desired.has(name)) setOrDelete(this.#written, name, files.read(this.#pathOf(name)));
+        else files.remove(this.#pathOf(name));
       });
   }
 

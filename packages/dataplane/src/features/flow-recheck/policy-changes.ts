@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { addCount } from "@bulrush/base";
 import { formatAddress, isHostCidr, parseCidr } from "@bulrush/ip";
 import {
   type DataplaneHostEndpoint,
@@ -34,8 +35,8 @@ export class PolicyChanges {
   readonly #movedAddresses = new Set<string>();
   readonly #policies = new Set<string>();
   readonly #profiles = new Set<string>();
-  /** Built on demand. */
-  #localAddresses: ReadonlySet<string> | undefined;
+  /** The number of local workloads that have each address. */
+  readonly #localAddresses = new Map<string, number>();
   #scope = new RevocationScope();
   #clusterHasNoPolicy = false;
 
@@ -93,7 +94,7 @@ export class PolicyChanges {
     const scope = this.#scope;
     this.#scope = new RevocationScope();
     if (this.#policies.size + this.#profiles.size > 0) this.#includeUsers(scope);
-    for (const address of scope.peers) if (this.#isLocal(address)) scope.nets.add(address);
+    for (const address of scope.peers) if (this.isLocal(address)) scope.nets.add(address);
     for (const address of this.#movedAddresses) {
       scope.nets.delete(address);
       scope.peers.add(address);
@@ -111,11 +112,12 @@ export class PolicyChanges {
     const after = new Set(endpoint && addressesOf(endpoint));
     for (const address of before.symmetricDifference(after)) this.#movedAddresses.add(address);
     for (const address of after) this.#scope.nets.add(address);
-    this.#localAddresses = undefined;
+    for (const address of after) addCount(this.#localAddresses, address, 1);
+    for (const address of before) addCount(this.#localAddresses, address, -1);
   }
 
-  #isLocal(address: string): boolean {
-    this.#localAddresses ??= new Set(this.#workloads.values().flatMap((endpoint) => addressesOf(endpoint)));
+  /** Returns true if a local workload has the canonical address. */
+  isLocal(address: string): boolean {
     return this.#localAddresses.has(address);
   }
 

@@ -16,7 +16,7 @@ describe("MtuFile", () => {
     const config = testConfig({ MTUFile: PATH, ...settings });
     const interfaces = new Interfaces();
     const link = (name: string, mtu: number, up = true): void =>
-      interfaces.put(name, { name, index: 2, up, mtu, addresses: new Set() });
+      void interfaces.put(name, { name, index: 2, up, mtu, addresses: new Set() });
     const underlay = new Underlay(config, interfaces);
     const file = new MtuFile(config, underlay);
     const files = new FakeFiles();

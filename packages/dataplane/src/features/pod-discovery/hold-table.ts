@@ -10,6 +10,7 @@
  * bypassed while no agent runs; policy then drops the packets of unknown pods. The second queue follows DNAT, so it
  * sees a Service's backend. It is never bypassed.
  */
+import { isDeepStrictEqual } from "node:util";
 import type { Family } from "@bulrush/ip";
 import type { BaseChain, RuleState, Statement } from "@bulrush/nftables";
 import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
@@ -70,37 +71,80 @@ export interface HoldScope {
   readonly host?: readonly string[] | undefined;
 }
 
-/** Renders the table. Without `queue`, it only drops the traffic between unpublished addresses and other nodes. */
-export function renderHoldTable(table: DesiredTable, scope: HoldScope, queue: QueueStatement | undefined): void {
-  setBaseChain(table, "prerouting", queue && arrivalRules(table, scope, queue));
-  const isNeeded = queue !== undefined || scope.unpublished.length > 0;
-  setBaseChain(table, "postrouting", isNeeded ? departureRules(table, scope, queue) : undefined);
+/** What the rules depend on. Everything else is in sets. */
+interface Shape {
+  readonly queue: QueueStatement | undefined;
+  readonly prefixes: readonly string[];
+  readonly checksDepartures: boolean;
+  readonly hasRemote: boolean;
+  readonly hasHost: boolean;
 }
 
-/** Removes the rules, so that no packet is queued or dropped. */
-export function clearHoldTable(table: DesiredTable): void {
-  setBaseChain(table, "prerouting", undefined);
-  setBaseChain(table, "postrouting", undefined);
+/** Maintains the table. A pod that comes or goes changes only its sets. */
+export class HoldTable {
+  readonly #table: DesiredTable;
+  #shape: Shape | undefined;
+
+  constructor(table: DesiredTable) {
+    this.#table = table;
+  }
+
+  /** Renders the table. Without `queue`, it only drops the traffic between unpublished addresses and other nodes. */
+  update(scope: HoldScope, queue: QueueStatement | undefined): void {
+    const table = this.#table;
+    fillSets(table, scope);
+    const shape: Shape = {
+      queue,
+      prefixes: scope.prefixes,
+      checksDepartures: queue !== undefined || scope.unpublished.length > 0,
+      hasRemote: scope.remote !== undefined,
+      hasHost: scope.host !== undefined,
+    };
+    if (isDeepStrictEqual(shape, this.#shape)) return;
+    this.#shape = shape;
+    table.registerChain("unpublished", () => ({ name: "unpublished", rules: waitRules(queue) }));
+    setBaseChain(table, "prerouting", queue && arrivalRules(scope.prefixes, queue));
+    setBaseChain(table, "postrouting", shape.checksDepartures ? departureRules(shape) : undefined);
+  }
+
+  /** Removes the rules, so that no packet is queued or dropped. */
+  clear(): void {
+    this.#shape = undefined;
+    setBaseChain(this.#table, "prerouting", undefined);
+    setBaseChain(this.#table, "postrouting", undefined);
+  }
+}
+
+function fillSets(table: DesiredTable, scope: HoldScope): void {
+  table.replaceSet("bridges", "ifname", false, scope.bridges);
+  table.replaceSet("pod-interfaces", "ifname", false, scope.podInterfaces);
+  table.replaceSet("open-interfaces", "ifname", false, scope.openInterfaces);
+  const addressSets = [
+    ["pod-cidrs", scope.podCidrs, true],
+    ["open-addresses", scope.openAddresses, false],
+    ["subnets", scope.subnets, true],
+    ["unpublished", scope.unpublished, false],
+    ["local", scope.local, false],
+    ["remote", scope.remote, true],
+    ["host", scope.host, false],
+  ] as const;
+  for (const [name, nets, isInterval] of addressSets) {
+    if (nets === undefined) continue;
+    for (const family of FAMILIES)
+      table.replaceSet(addressSet(name, family), addressKey(family), isInterval, setElements(nets, family));
+  }
 }
 
 /** Renders the rules that queue packets from pods, except those by which an interface configures itself. */
-function arrivalRules(table: DesiredTable, scope: HoldScope, queue: QueueStatement): RuleState[] {
-  const from = (name: string, interfaces: readonly string[]): Statement => {
-    table.replaceSet(name, "ifname", false, interfaces);
-    return inSet(meta("iifname"), name);
-  };
-  const sourceIn = (name: string, nets: readonly string[], isInterval: boolean): Statement[] =>
-    FAMILIES.map((family) => inSet(address("src", family), addressSet(table, name, family, nets, isInterval)));
-  const fromBridge = from("bridges", scope.bridges);
-  const fromPod = [
-    ...scope.prefixes.map(inInterfaces),
-    from("pod-interfaces", scope.podInterfaces),
-    ...sourceIn("pod-cidrs", scope.podCidrs, true),
-  ];
+function arrivalRules(prefixes: readonly string[], queue: QueueStatement): RuleState[] {
+  const from = (name: string): Statement => inSet(meta("iifname"), name);
+  const sourceIn = (name: string): Statement[] =>
+    FAMILIES.map((family) => inSet(address("src", family), addressSet(name, family)));
+  const fromPod = [...prefixes.map(inInterfaces), from("pod-interfaces"), ...sourceIn("pod-cidrs")];
   return [
-    rule(from("open-interfaces", scope.openInterfaces), ALLOW),
-    ...sourceIn("open-addresses", scope.openAddresses, false).map((source) => rule(fromBridge, source, ALLOW)),
-    ...sourceIn("subnets", scope.subnets, true).map((source) => rule(fromBridge, source, ALLOW)),
+    rule(from("open-interfaces"), ALLOW),
+    ...sourceIn("open-addresses").map((source) => rule(from("bridges"), source, ALLOW)),
+    ...sourceIn("subnets").map((source) => rule(from("bridges"), source, ALLOW)),
     rule(equals(address("src", 4), "0.0.0.0"), ALLOW),
     rule(inNet(address("src", 6), "fe80::/10"), ALLOW),
     NEIGHBOR_DISCOVERY,
@@ -108,26 +152,22 @@ function arrivalRules(table: DesiredTable, scope: HoldScope, queue: QueueStateme
   ];
 }
 
+function waitRules(queue: QueueStatement | undefined): RuleState[] {
+  const drop = rule(...dropAs("unpublished-address"));
+  return queue ? [rule(UNPUBLISHED_LIMIT, { ...queue, bypass: false }), drop] : [drop];
+}
+
 /** Renders the rules for new connections between an unpublished address and another node, in either direction. */
-function departureRules(table: DesiredTable, scope: HoldScope, queue: QueueStatement | undefined): RuleState[] {
-  const wait = [
-    ...(queue ? [rule(UNPUBLISHED_LIMIT, { ...queue, bypass: false })] : []),
-    rule(...dropAs("unpublished-address")),
-  ];
-  table.registerChain("unpublished", () => ({ name: "unpublished", rules: wait }));
+function departureRules({ hasHost, hasRemote }: Shape): RuleState[] {
   const rules = FAMILIES.flatMap((family) => {
-    const unpublished = addressSet(table, "unpublished", family, scope.unpublished, false);
-    const local = addressSet(table, "local", family, scope.local, false);
-    const remote = scope.remote && addressSet(table, "remote", family, scope.remote, true);
-    const notFromHost =
-      scope.host === undefined
-        ? match(fibType("saddr"), "!=", { kind: "value", value: "local" })
-        : notInSet(address("src", family), addressSet(table, "host", family, scope.host, false));
+    const notFromHost = hasHost
+      ? notInSet(address("src", family), addressSet("host", family))
+      : match(fibType("saddr"), "!=", { kind: "value", value: "local" });
     return (["dst", "src"] as const).map((peer) =>
       rule(
-        inSet(address(peer === "dst" ? "src" : "dst", family), unpublished),
-        notInSet(address(peer, family), local),
-        ...(remote === undefined ? [] : [inSet(address(peer, family), remote)]),
+        inSet(address(peer === "dst" ? "src" : "dst", family), addressSet("unpublished", family)),
+        notInSet(address(peer, family), addressSet("local", family)),
+        ...(hasRemote ? [inSet(address(peer, family), addressSet("remote", family))] : []),
         notFromHost,
         goto("unpublished"),
       ),
@@ -142,15 +182,6 @@ function setBaseChain(table: DesiredTable, hook: keyof typeof PRIORITY, rules: r
   else table.registerBaseChain({ name: hook, base, rules });
 }
 
-/** Fills a set with the addresses or CIDRs of one family, and returns its name. */
-function addressSet(
-  table: DesiredTable,
-  prefix: string,
-  family: Family,
-  nets: readonly string[],
-  isInterval: boolean,
-): string {
-  const name = `${prefix}-v${family}`;
-  table.replaceSet(name, addressKey(family), isInterval, setElements(nets, family));
-  return name;
+function addressSet(prefix: string, family: Family): string {
+  return `${prefix}-v${family}`;
 }

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Link, Route } from "@bulrush/netlink";
 import { type Scan, visitInSteps } from "../../core/background-scan.ts";
-import { isOwnTunnel, isWorkloadInterface } from "../../kernel/interface-names.ts";
+import { isCniVethName, isOwnTunnel, isWorkloadInterface } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { RouteAccess } from "../../kernel/kernel.ts";
 import type { PodNetwork } from "../policy/managers/pod-network-manager.ts";
@@ -11,13 +11,11 @@ import { onLinkSubnets } from "./routed-subnets.ts";
 
 /** The AWS VPC CNI names a pod's veth like Calico does: a prefix and 11 hex digits of a hash of the pod's name. */
 const AWS_VETH = /^eni[0-9a-f]{11}$/;
-/** The names that start like those of the ptp CNI plugin's veths, but do not continue with 8 hex digits as they do. */
-const OTHER_VETH = /^veth(?![0-9a-f]{8}$)/;
 
 /** The parts of the main routing table that show where pods are. Devices are interface indexes. */
 export interface RouteSummary {
   /** Output interface indexes of the /32 and /128 routes that have no gateway, keyed by destination address. */
-  readonly hostRoutes: ReadonlyMap<string, readonly number[]>;
+  readonly hostRoutes: Map<string, readonly number[]>;
   /** Indexes of the interfaces that have a route through a gateway. */
   readonly transit: ReadonlySet<number>;
   /** Devices of default routes. A pod can be a gateway, for a VPN for example, but not the default gateway. */
@@ -110,6 +108,10 @@ export class HostLinks {
   }
 }
 
+function isOtherVethName(name: string): boolean {
+  return name.startsWith("veth") && !isCniVethName(name);
+}
+
 function isNamespaceVeth({ kind, parentNamespaceId }: Link): boolean {
   return kind === "veth" && parentNamespaceId !== undefined;
 }
@@ -199,7 +201,7 @@ export function classifyLinks(evidence: LinkEvidence): PodNetwork {
     if (carriesPods.has(link) || external.includes(link) || links.isNamedWorkload(link)) return false;
     // An empty bridge may await its first pod, and a bridge with a way off the host would let that pod out.
     const own = ports.filter(({ master }) => master === link.index);
-    return own.length > 0 ? own.every(({ kind }) => kind === "veth" || kind === "tun") : OTHER_VETH.test(link.name);
+    return own.length > 0 ? own.every(({ kind }) => kind === "veth" || kind === "tun") : isOtherVethName(link.name);
   };
   const names = (subset: readonly Link[]): string[] => subset.map(({ name }) => name).sort();
   const outsideRanges = endpointAddresses.filter((address) => !inPodCidr(address));

@@ -9,7 +9,7 @@ import { type QueueStatement, queueStatement } from "../../config/kernel-feature
 import type { DroppedPacket } from "../policy/drop-watch.ts";
 import type { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
 import { clusterRanges } from "./cluster-ranges.ts";
-import { clearHoldTable, HOLD_QUEUE, type HoldScope, renderHoldTable } from "./hold-table.ts";
+import { HOLD_QUEUE, type HoldScope, HoldTable } from "./hold-table.ts";
 import type { AttachedPod, PodDiscoveryResult } from "./pod-attachments.ts";
 
 /**
@@ -62,6 +62,7 @@ interface Held {
 export class PacketHold implements Reconciler {
   readonly #host: Host;
   readonly #ruleset: Pick<RulesetManagers, "holdTable" | "pods">;
+  readonly #table: HoldTable;
   readonly #discover: () => PodDiscoveryResult | undefined;
   readonly #onDrop: (name: DropName, packet: DroppedPacket) => void;
   /** The metadata of each node, and the CIDR of each IP pool. */
@@ -99,6 +100,7 @@ export class PacketHold implements Reconciler {
     this.#onDrop = onDrop;
     this.#host = host;
     this.#ruleset = ruleset;
+    this.#table = new HoldTable(ruleset.holdTable);
     this.#discover = discover;
     this.#timer = new Alarm(host.clock, () => this.#reinjectDue());
   }
@@ -202,14 +204,14 @@ export class PacketHold implements Reconciler {
       remote: unpublished.some(({ holdUntilMs }) => holdUntilMs <= nowMs) ? this.#remoteCidrs(unpublished) : undefined,
     };
     const queue = expectsPods || unpublished.length > 0 ? this.#listen(context) : undefined;
-    renderHoldTable(this.#ruleset.holdTable, scope, queue);
+    this.#table.update(scope, queue);
     this.#ruleset.pods.setFloodingPorts(names(this.#flooding));
     const deadlines = admissions.map(({ holdUntilMs }) => holdUntilMs).concat(this.#failure?.retryAtMs ?? []);
     this.#renderAtMs = minOf(deadlines.filter((atMs) => atMs > nowMs));
   }
 
   #holdNothing(): void {
-    clearHoldTable(this.#ruleset.holdTable);
+    this.#table.clear();
     this.#flooding.clear();
     this.#ruleset.pods.setFloodingPorts([]);
     this.#renderAtMs = Infinity;

@@ -8,13 +8,14 @@ import { BackgroundScan } from "../../core/background-scan.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { addressesOf, type Attachment, type LocalWorkload, workloadKey } from "../../core/workload-endpoints.ts";
 import type { AddressRemoval, RouteChange } from "../../kernel/interface-monitor.ts";
-import { secondVethCidrs } from "../../kernel/interface-names.ts";
+import { isCniVethName, isWorkloadInterface, secondVethCidrs } from "../../kernel/interface-names.ts";
 import type { Kernel } from "../../kernel/kernel.ts";
 import type { PodNetwork } from "../policy/managers/pod-network-manager.ts";
 import type { PolicyReconciler } from "../policy/policy-reconciler.ts";
 import { endpointDigest } from "../policy/render/binding-record.ts";
 import { createCidrTest } from "../policy/render/without-overlaps.ts";
 import { singleAddress } from "../routes/kernel-route.ts";
+import { MAIN_TABLE } from "../routes/route-table.ts";
 import { bindEndpoints, type Binding, type Veth } from "./bindings.ts";
 import { classifyLinks, HostLinks, type RouteSummary, summarizeRoutes, verifySummary } from "./host-links.ts";
 import * as notice from "./pod-notices.ts";
@@ -48,6 +49,8 @@ interface Pod {
   mayBeStale: boolean;
   /** True once a veth has had one of the pod's addresses. The addresses then stay blocked on unknown interfaces. */
   seenOnVeth: boolean;
+  /** See `LocalWorkload.isDetached`. */
+  isDetached?: boolean;
   subnets?: readonly string[];
 }
 
@@ -72,6 +75,8 @@ export interface PodDiscoveryResult {
 export interface DiscoveryInputs {
   /** Returns the links as the interface monitor last saw them. */
   readonly listLinks: () => readonly Link[];
+  /** Returns one link as the interface monitor last saw it. */
+  readonly findLink: (indexOrName: number | string) => Link | undefined;
   /** Returns true while datastore updates may be out of date. See `DataplaneInputs.isStale`. */
   readonly isInputStale: () => boolean;
 }
@@ -118,6 +123,8 @@ export class PodAttachments implements Reconciler {
   readonly #routeScan: BackgroundScan;
   /** True once the pods that predate the agent are matched to interfaces. Any pod matched later is a new pod. */
   #knowsRunningPods = false;
+  /** True if the last discovery left a pod that the next veth may belong to. */
+  #seeksVeth = false;
   #dirty = true;
 
   constructor(host: Host, inputs: DiscoveryInputs, policy: PolicyReconciler, cleanup: AddressCleanup) {
@@ -155,8 +162,22 @@ export class PodAttachments implements Reconciler {
     this.#dirty = true;
   }
 
+  /**
+   * Returns true if the interface is a pod's veth that is being set up or torn down, and the rules are safe until the
+   * container runtime reports that. Such a veth either carries no packets, or the rules treat it as an unknown pod's.
+   */
+  awaitsRuntime(name: string): boolean {
+    const isNamed = isWorkloadInterface(name, this.#host.config.InterfacePrefix);
+    if (this.#sandboxes.size === 0 || !(isNamed || isCniVethName(name))) return false;
+    const hasSandbox = this.#sandboxes.has(name);
+    const isKnown = hasSandbox || this.#host.endpoints.claimantsOf(name).length > 0;
+    if (isKnown) return hasSandbox && this.#inputs.findLink(name)?.running !== true;
+    const hasPodCidrs = (this.#discovery?.network.allocation.length ?? 0) > 0;
+    return !this.#seeksVeth && (isNamed || hasPodCidrs);
+  }
+
   onRouteEvent(event: RouteChange | AddressRemoval): boolean {
-    if (event.kind === "address-removed") return false;
+    if (event.kind === "address-removed" || (event.route.table ?? MAIN_TABLE) !== MAIN_TABLE) return false;
     const { kind, route } = event;
     // A route that moves to another device is not reported as removed from its bridge.
     const isOnBridge = [...this.#bridgeRoutes].some(
@@ -165,7 +186,7 @@ export class PodAttachments implements Reconciler {
     );
     const links = this.#discovery?.links;
     const isRelevant = (route.hops ?? [route]).some(({ device = 0, via }) => {
-      const link = links?.byIndex.get(device);
+      const link = this.#inputs.findLink(device);
       if (device === 0 || (link !== undefined && links?.mayCarryPods(link) !== true)) return false;
       if (via === undefined) return singleAddress(route.destination) !== undefined;
       // Routes to other nodes change frequently, so ignore a change unless it could affect whether its interface counts
@@ -175,7 +196,20 @@ export class PodAttachments implements Reconciler {
     });
     const affectsSummary = isRelevant && this.#routes !== undefined;
     if (!isOnBridge && !affectsSummary) return false;
-    this.queueResync();
+    if (isOnBridge || kind !== "route" || !this.#addHostRoute(route)) this.queueResync();
+    return true;
+  }
+
+  /**
+   * Adds the route to a new pod to the summary, so that the whole table need not be listed. Returns false for any other
+   * route, and for an address that has one already, because the event does not say whether it replaces that.
+   */
+  #addHostRoute({ destination, device, hops, via }: Route): boolean {
+    const address = singleAddress(destination);
+    if (address === undefined || device === undefined || hops !== undefined || via !== undefined) return false;
+    if (this.#routes === undefined || this.#routes.hostRoutes.has(address)) return false;
+    this.#routes.hostRoutes.set(address, [device]);
+    this.#dirty = true;
     return true;
   }
 
@@ -206,6 +240,7 @@ export class PodAttachments implements Reconciler {
     const links = new HostLinks(this.#inputs.listLinks(), this.#host.config.InterfacePrefix);
     try {
       if (this.#discovery === undefined) this.#adopt(links, kernel);
+      this.#forgetDeletedLinks(links);
       this.#bind(links, context);
       const network = this.#classify(links, kernel);
       this.#findSubnets(links, network, kernel);
@@ -219,6 +254,7 @@ export class PodAttachments implements Reconciler {
     this.#notices.set(this.#listNotices(this.#discovery), nowMs);
     this.#knowsRunningPods = true;
     const states = new Set([...this.#pods.values()].map(({ binding }) => binding.state));
+    this.#seeksVeth = states.has("missing") || states.has("conflict");
     const awaitsPort = (["missing", "detached", "conflict"] as const).some((state) => states.has(state));
     const polls =
       states.has("delayed") ||
@@ -269,8 +305,9 @@ export class PodAttachments implements Reconciler {
     this.#publish(pod);
   }
 
-  #publish({ binding, subnets, workload }: Pod): void {
-    if (binding.state !== "bound") this.#host.endpoints.put(workload);
+  #publish({ binding, isDetached, subnets, workload }: Pod): void {
+    if (isDetached) this.#host.endpoints.put({ ...workload, isDetached: true });
+    else if (binding.state !== "bound") this.#host.endpoints.put(workload);
     else {
       const { attachment, name } = binding.veth;
       this.#host.endpoints.put({ ...workload, endpoint: { ...workload.endpoint, name }, attachment, subnets });
@@ -301,6 +338,14 @@ export class PodAttachments implements Reconciler {
       this.#setBinding(pod, veth === undefined ? { state: "detached" } : { state: "bound", veth }, links);
     }
     this.#knowsRunningPods = true;
+  }
+
+  #forgetDeletedLinks(links: HostLinks): void {
+    for (const indexes of [this.#used, this.#cniBridges, this.#owned, this.#recordedPods])
+      for (const index of indexes.keys()) if (!links.byIndex.has(index)) indexes.delete(index);
+    // The kernel deletes a link's IPv4 routes without an event.
+    for (const [address, devices] of this.#routes?.hostRoutes ?? [])
+      if (!devices.some((index) => links.byIndex.has(index))) this.#routes?.hostRoutes.delete(address);
   }
 
   #bind(links: HostLinks, context: ApplyContext): void {
@@ -399,7 +444,9 @@ export class PodAttachments implements Reconciler {
 
   #setBinding(pod: Pod, binding: Binding, links: HostLinks): void {
     const wasBound = pod.binding.state === "bound";
+    const wasDetached = pod.isDetached === true;
     pod.binding = binding;
+    pod.isDetached = !hasInterface(pod) && this.#isOnOtherVeth(pod);
     if (binding.state !== "detached") pod.detachedAtMs = undefined;
     // Kubernetes publishes a pod's address only after its interface exists. An address without an interface is
     // therefore left over from an earlier pod sandbox, for example after a reboot. Other datastores may declare an
@@ -407,15 +454,29 @@ export class PodAttachments implements Reconciler {
     if (binding.state === "detached" || (binding.state === "missing" && this.#host.config.kubernetesDatastore))
       pod.mayBeStale = true;
     if (binding.state === "bound") {
-      const { attachment, index } = binding.veth;
+      const { attachment, index, name } = binding.veth;
       const bridge = attachment.kind === "bridged" ? links.byName.get(attachment.bridge) : undefined;
       this.#used.add(index);
       if (bridge !== undefined) this.#used.add(bridge.index);
       if (bridge !== undefined && pod.workload.id.orchestrator === "k8s") this.#cniBridges.add(bridge.index);
       // A new pod must not inherit the conntrack entries of its address. Pods that predate the agent keep theirs.
-      this.#cleanup.onAttached(pod.addresses, { isNew: this.#knowsRunningPods });
+      this.#reportAttachment(name, pod.addresses);
     }
-    if (wasBound || binding.state === "bound") this.#publish(pod);
+    if (wasBound || binding.state === "bound" || wasDetached !== pod.isDetached) this.#publish(pod);
+  }
+
+  /** Returns true if the pod is known to be attached by a veth that does not have its endpoint's interface name. */
+  #isOnOtherVeth({ seenOnVeth, workload }: Pod): boolean {
+    const sandbox = this.#sandboxOf.get(workloadKey(workload.id));
+    return sandbox === undefined ? seenOnVeth : sandbox.interface !== workload.endpoint.name;
+  }
+
+  #reportAttachment(vethName: string, addresses: readonly string[]): void {
+    const isNamed = isWorkloadInterface(vethName, this.#host.config.InterfacePrefix);
+    // The kernel still has the rules of the last discovery.
+    const inPodCidr = createCidrTest(this.#discovery?.network.allocation ?? []);
+    const wasRecognized = isNamed || addresses.every(inPodCidr);
+    this.#cleanup.onAttached(addresses, { isNew: this.#knowsRunningPods, wasRecognized });
   }
 
   #unboundVeths(links: HostLinks): Link[] {
@@ -471,8 +532,6 @@ export class PodAttachments implements Reconciler {
 
   /** Classifies the node's links and passes the result to the policy managers. */
   #classify(links: HostLinks, kernel: Kernel): PodNetwork {
-    for (const indexes of [this.#used, this.#cniBridges, this.#owned, this.#recordedPods])
-      for (const index of indexes.keys()) if (!links.byIndex.has(index)) indexes.delete(index);
     const sandboxes: { link: Link; addresses: readonly string[] }[] = [];
     for (const [name, sandbox] of this.#sandboxes) {
       const link = links.byName.get(name);
@@ -510,6 +569,7 @@ export class PodAttachments implements Reconciler {
   #findSubnets(links: HostLinks, { cidrs }: PodNetwork, kernel: Kernel): void {
     for (const pod of this.#pods.values()) {
       const device = pod.binding.state === "bound" ? links.byIndex.get(pod.binding.veth.index)?.master : undefined;
+      if (!device && pod.subnets === undefined) continue;
       const routes = device ? this.#routesOnBridge(device, kernel) : [];
       const subnets = subnetsBehind(pod.addresses, routes, cidrs);
       if (sameValue(subnets, pod.subnets ?? [])) continue;
@@ -523,7 +583,7 @@ export class PodAttachments implements Reconciler {
     const isPod = sandbox.endpoint !== "none" || this.#isClusterPod(sandbox);
     if (!isPod || !links.isRoutedVeth(link) || this.#used.has(link.index)) return;
     this.#used.add(link.index);
-    this.#cleanup.onAttached(sandbox.otherVeths?.addresses ?? [], { isNew: this.#knowsRunningPods });
+    this.#reportAttachment(link.name, sandbox.otherVeths?.addresses ?? []);
   }
 
   /**

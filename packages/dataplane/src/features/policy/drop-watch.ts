@@ -43,6 +43,8 @@ interface WatchedChain {
   readonly chain: DropChain;
   /** The last value of the chain's counter, or NaN if the next value is only a baseline. */
   packets: number;
+  /** True if the last read did not find the chain. */
+  isMissing?: boolean;
 }
 
 /**
@@ -56,7 +58,9 @@ export class DropWatch implements Reconciler {
   readonly #host: Host;
   readonly #ruleset: RulesetManagers;
   /** Every chain that has been in use. */
-  readonly #chains = new Map<string, WatchedChain>();
+  readonly #chains: WatchedChain[];
+  /** For each table of the ruleset, the drop chains that have not been in use yet. */
+  readonly #unused: ReadonlyMap<DesiredTable, Set<DropChain>>;
   readonly #series = new Map<string, Series>();
   /** One notice for each name that persists. */
   #notices: PodNotice[] = [];
@@ -67,7 +71,8 @@ export class DropWatch implements Reconciler {
   constructor(host: Host, ruleset: RulesetManagers, others: readonly (readonly [TableRef, DropChain])[]) {
     this.#host = host;
     this.#ruleset = ruleset;
-    for (const [table, chain] of others) this.#watch(table, chain, 0);
+    this.#unused = new Map(ruleset.allTables.map((table) => [table, new Set(ruleset.dropChains)]));
+    this.#chains = others.map(([table, chain]) => ({ table, chain, packets: 0 }));
   }
 
   start(): void {
@@ -82,9 +87,12 @@ export class DropWatch implements Reconciler {
   apply(context: ApplyContext): void {
     // The chains of the first ruleset may hold the counts of an earlier run, so their first value adds nothing.
     const packets = this.#hasApplied ? 0 : Number.NaN;
-    for (const table of this.#ruleset.allTables)
-      for (const chain of this.#ruleset.dropChains)
-        if (table.isLiveChain(chain.name)) this.#watch(table, chain, packets);
+    for (const [table, unused] of this.#unused)
+      for (const chain of table.shouldExist ? unused : []) {
+        if (!table.isLiveChain(chain.name)) continue;
+        unused.delete(chain);
+        this.#chains.push({ table, chain, packets });
+      }
     if (!this.#hasApplied) this.#count();
     this.#hasApplied = true;
     const { guardsOnlyCount } = this.#ruleset.fixed.topology;
@@ -97,9 +105,13 @@ export class DropWatch implements Reconciler {
     pushAll(context.notices, this.#notices);
   }
 
-  /** Reads the counters outside the ruleset. Call it early in an apply, because a deleted chain loses its count. */
-  countOthers(): void {
-    this.#count(({ table }) => !(table instanceof DesiredTable));
+  /**
+   * Reads the counters outside the ruleset. Call it early in an apply, because a deleted chain loses its count.
+   *
+   * @param mayHaveNewChains False if none of those chains has been created since it was last read.
+   */
+  countOthers(mayHaveNewChains: boolean): void {
+    this.#count(({ isMissing, table }) => !(table instanceof DesiredTable) && (mayHaveNewChains || !isMissing));
   }
 
   /** Reads the counters of the chains that the next write of the ruleset deletes, or creates again from 0. */
@@ -112,9 +124,10 @@ export class DropWatch implements Reconciler {
   #count(isWanted: (watched: WatchedChain) => boolean = () => true): void {
     const { config, counters, kernel, log } = this.#host;
     try {
-      for (const watched of this.#chains.values().filter(isWanted)) {
+      for (const watched of this.#chains.filter(isWanted)) {
         const { chain, packets: before, table } = watched;
         const lastRule = kernel.nft.rules(table.family, table.name, chain.name).at(-1);
+        watched.isMissing = lastRule === undefined;
         watched.packets = Number(lastRule?.counter?.packets ?? 0);
         // A lower value means that the chain was recreated.
         const added = watched.packets - (watched.packets < before ? 0 : before);
@@ -137,11 +150,6 @@ export class DropWatch implements Reconciler {
     const to = port === undefined ? destination : joinHostPort(destination, port);
     const from = pod === undefined ? source : `${source} (pod ${pod})`;
     this.#note(rule, pod ?? source, `, such as from ${from} to ${to}`);
-  }
-
-  #watch(table: TableRef, chain: DropChain, packets: number): void {
-    const key = `${table.family} ${table.name} ${chain.name}`;
-    if (!this.#chains.has(key)) this.#chains.set(key, { table, chain, packets });
   }
 
   #note(rule: BuiltInRule, sender: string, example: string): void {

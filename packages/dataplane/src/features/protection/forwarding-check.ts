@@ -36,6 +36,11 @@ const RELOAD_GRACE_MS = 15_000;
  */
 const PROBES_MAX_AGE_MS = 30_000;
 /**
+ * After a change of pods or interfaces, the probes are built again once they are this old for each probe. Building them
+ * visits every pod, so a large node does that less often.
+ */
+const AGE_PER_PROBE_MS = 50;
+/**
  * Limits how often all nftables chains are listed. The pause after a listing is the listing's duration multiplied by
  * `factor`, up to `maxMs`.
  */
@@ -75,10 +80,13 @@ export class ForwardingCheck implements Reconciler {
   #nodeAddresses: readonly string[] = [];
   #probes: readonly PodProbe[] = [];
   #vxlanProbes: readonly Probe[] = [];
+  #probesBuiltAtMs = -Infinity;
   #probesExpireMs = -Infinity;
-  #listing = { generation: -1, nextMs: -Infinity, chains: IPTABLES_CHAINS };
+  #listing = { generation: Number.NaN, nextMs: -Infinity, chains: IPTABLES_CHAINS };
   /** The nftables generation that `#nftProblems` was computed for; undefined after the probes or chains change. */
   #generation: number | undefined;
+  /** The number of the agent's own transactions when the last listing began. */
+  #listedAfterTransactions = 0;
   #nftProblems: readonly ProtectionProblem[] = [];
   #problems: readonly ProtectionProblem[] = [];
   /** The monotonic time from which each dropping chain is reported, by subject. Undefined until pods were checked. */
@@ -93,7 +101,8 @@ export class ForwardingCheck implements Reconciler {
     this.#listingScan = new BackgroundScan(host);
     for (const changes of [host.endpoints.onInterfaceChange, host.interfaces.onChange])
       changes.add(() => {
-        this.#probesExpireMs = -Infinity;
+        const dueMs = this.#probesBuiltAtMs + AGE_PER_PROBE_MS * this.#probes.length;
+        this.#probesExpireMs = Math.min(this.#probesExpireMs, dueMs);
       });
   }
 
@@ -111,6 +120,11 @@ export class ForwardingCheck implements Reconciler {
     else if (message.msg === "HostMetadataRemove") this.#remote.delete(message.hostname);
     else if (message.msg === "HostMetadataUpdate" && message.hostname !== this.#host.config.FelixHostname)
       this.#remote.set(message.hostname, message.pod_cidrs ?? []);
+  }
+
+  /** A transaction without effect leaves the generation as it is, and could thereby hide another program's. */
+  queueResync(): void {
+    if (this.#listedAfterTransactions !== this.#host.counters.nftTransactions) this.#listing.generation = Number.NaN;
   }
 
   start(): void {
@@ -182,7 +196,8 @@ export class ForwardingCheck implements Reconciler {
 
   *#buildProbes(): Scan {
     const { clock, endpoints, interfaces, kernel } = this.#host;
-    this.#probesExpireMs = clock.monotonicMs() + PROBES_MAX_AGE_MS;
+    this.#probesBuiltAtMs = clock.monotonicMs();
+    this.#probesExpireMs = this.#probesBuiltAtMs + PROBES_MAX_AGE_MS;
     const probes: PodProbe[] = [];
     for (const family of [4, 6] as const) {
       const local = [...endpoints.all()].flatMap(
@@ -233,7 +248,8 @@ export class ForwardingCheck implements Reconciler {
   }
 
   #checkNftables(firewall: FirewallReader): readonly ProtectionProblem[] {
-    const generation = this.#host.kernel.nft.generation();
+    // The agent's own transactions change no other program's chains.
+    const generation = this.#host.kernel.nft.generation() - this.#host.counters.nftTransactions;
     this.#refreshListing(firewall, generation);
     if (generation !== this.#generation)
       this.#nftProblems = this.#check(this.#listing.chains.flatMap((chain) => firewall.read(chain) ?? []));
@@ -250,6 +266,7 @@ export class ForwardingCheck implements Reconciler {
   *#listChains(firewall: FirewallReader, generation: number): Scan {
     const { clock } = this.#host;
     const startMs = clock.monotonicMs();
+    this.#listedAfterTransactions = this.#host.counters.nftTransactions;
     try {
       const chains = [...IPTABLES_CHAINS];
       const isNew = (chain: FirewallChainRef): boolean => !chains.some((known) => isDeepStrictEqual(known, chain));

@@ -48,6 +48,11 @@ export class InterfaceSysctls implements Reconciler {
     return index !== undefined && index === this.#interfaces.get(name)?.index;
   }
 
+  /** The interfaces whose sysctls the last apply failed to set. */
+  get pending(): Iterable<string> {
+    return this.#dirty;
+  }
+
   /** Schedules a check of all workload interface sysctls for the next apply. */
   queueResync(): void {
     this.#isResync = true;

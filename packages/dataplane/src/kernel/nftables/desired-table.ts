@@ -1,4 +1,4 @@
-import { addCount, assert, compareStrings, messageOf, must, setOrDelete } from "@bulrush/base";
+import { addCount, assert, compareStrings, getOrInsert, messageOf, must, setOrDelete } from "@bulrush/base";
 import {
   type ChainState,
   type KeyField,
@@ -6,18 +6,21 @@ import {
   type SetState,
   type TableFamily,
   type TableState,
+  type Verdict,
   type VerdictMapState,
 } from "@bulrush/nftables";
 import type { PolicyID } from "@bulrush/proto";
 import type { MissingFeatures } from "../../config/kernel-features.ts";
 import { isConstantSet } from "./constant-set.ts";
+import { DesiredMap } from "./desired-map.ts";
 import { DesiredSet, type SetFlags } from "./desired-set.ts";
-import { chainKey, chainReferences, mapKey, mapReferences, type ObjectKey, setKey } from "./references.ts";
+import { chainKey, chainReferences, mapKey, type ObjectKey, setKey, verdictTarget } from "./references.ts";
 import { supportedChain } from "./supported-rules.ts";
 
-type Rendered =
-  | { readonly kind: "chain"; readonly state: ChainState; readonly references: ReadonlySet<ObjectKey> }
-  | { readonly kind: "map"; readonly state: VerdictMapState; readonly references: ReadonlySet<ObjectKey> };
+interface Rendered {
+  readonly state: ChainState;
+  readonly references: ReadonlySet<ObjectKey>;
+}
 
 /**
  * Fallback rules that let a single nftables chain fail closed. A failing chain without fallback rules blocks the
@@ -46,8 +49,9 @@ export interface ChainFailure extends ChainGuard {
  *     registered ──(reachable from a base chain)──> live ──renderPending()──> rendered ──markApplied()──> applied
  *
  * Invariants:
- * - An object is live exactly when it is a base chain or a rendered object references it. References have no cycles.
- * - `#stale` contains the live chains and maps that need rendering.
+ * - An object is live exactly when it is a base chain, or a rendered chain or a live map references it. References have
+ *   no cycles.
+ * - `#stale` contains the live chains that need rendering.
  * - `#dirty` contains every object that may differ from the applied state.
  */
 export class DesiredTable {
@@ -67,6 +71,7 @@ export class DesiredTable {
   readonly #constantSets = new Set<ObjectKey>();
   readonly #renderers = new Map<ObjectKey, () => Rendered>();
   readonly #sets = new Map<ObjectKey, DesiredSet>();
+  readonly #maps = new Map<ObjectKey, DesiredMap>();
   readonly #roots = new Set<ObjectKey>();
   readonly #referenceCounts = new Map<ObjectKey, number>();
   readonly #rendered = new Map<ObjectKey, Rendered>();
@@ -75,7 +80,6 @@ export class DesiredTable {
   readonly #stale = new Set<ObjectKey>();
   readonly #dirty = new Set<ObjectKey>();
   readonly #appliedChains = new Map<string, ChainState>();
-  readonly #appliedMaps = new Map<string, VerdictMapState>();
   readonly #appliedSets = new Map<string, DesiredSet>();
 
   constructor(family: TableFamily, name: string, { onDemand = false }: { readonly onDemand?: boolean } = {}) {
@@ -113,8 +117,10 @@ export class DesiredTable {
 
   /** Adds or replaces a regular chain. {@link renderPending} calls `render`, but only if the chain is reachable. */
   registerChain(name: string, render: () => ChainState, guard?: ChainGuard): void {
-    setOrDelete(this.#guards, chainKey(name), guard);
-    this.#register(chainKey(name), () => {
+    const key = chainKey(name);
+    setOrDelete(this.#guards, key, guard);
+    if (this.#isLive(key)) this.#stale.add(key);
+    this.#renderers.set(key, () => {
       const state = supportedChain(render(), this.family, this.missingFeatures);
       // Compile each rule now, so that an error can be attributed to the chain. Planning reuses the cached result.
       if (guard !== undefined) for (const rule of state.rules) ruleKey(rule, this.family);
@@ -170,8 +176,27 @@ export class DesiredTable {
     for (const key of this.#failures.keys()) this.#stale.add(key);
   }
 
-  registerMap(state: VerdictMapState): void {
-    this.#register(mapKey(state.name), () => ({ kind: "map", state, references: mapReferences(state) }));
+  /** Adds a verdict map, or replaces its elements. */
+  registerMap({ elements, key, name }: VerdictMapState): void {
+    const map = getOrInsert(this.#maps, mapKey(name), () => new DesiredMap(name, key));
+    for (const [element, verdict] of elements) this.setMapElement(name, element, verdict);
+    if (map.elements.size === elements.size) return;
+    for (const element of map.elements.keys()) if (!elements.has(element)) this.setMapElement(name, element, undefined);
+  }
+
+  /** Sets one element of a registered verdict map, or deletes the element if `verdict` is undefined. */
+  setMapElement(name: string, element: string, verdict: Verdict | undefined): void {
+    const key = mapKey(name);
+    const map = must(this.#maps.get(key), key);
+    const previous = map.elements.get(element);
+    const target = verdictTarget(verdict);
+    const previousTarget = verdictTarget(previous);
+    if (verdict?.kind === previous?.kind && target === previousTarget) return;
+    map.set(element, verdict);
+    if (!this.#isLive(key)) return;
+    this.#dirty.add(key);
+    if (target !== undefined) this.#retain(target);
+    if (previousTarget !== undefined) this.#release(previousTarget);
   }
 
   /** Returns the named set, creating it if necessary. Call {@link markSetDirty} after changing its elements. */
@@ -264,17 +289,15 @@ export class DesiredTable {
   }
 
   /**
-   * Returns the full desired table in a deterministic order: base chains first, then by name. Sets are live views, so
+   * Returns the full desired table in a deterministic order: base chains first, then by name. Sets and maps are live views, so
    * use the result before the next change.
    */
   state(): TableState {
     const chains = new Map<string, ChainState>();
     const maps = new Map<string, VerdictMapState>();
     const sets = new Map<string, SetState>();
-    for (const rendered of this.#rendered.values()) {
-      if (rendered.kind === "chain") chains.set(rendered.state.name, rendered.state);
-      else maps.set(rendered.state.name, rendered.state);
-    }
+    for (const { state } of this.#rendered.values()) chains.set(state.name, state);
+    for (const [key, map] of this.#maps) if (this.#isLive(key)) maps.set(map.name, map.state());
     for (const set of this.liveSets()) sets.set(set.name, set.state());
     return {
       family: this.family,
@@ -294,17 +317,22 @@ export class DesiredTable {
     const desired = emptyTable(this.family, this.name);
     const current = emptyTable(this.family, this.name);
     for (const key of this.#dirty) {
-      const rendered = this.#rendered.get(key);
-      if (rendered?.kind === "chain") desired.chains.set(rendered.state.name, rendered.state);
-      else if (rendered?.kind === "map") desired.maps.set(rendered.state.name, rendered.state);
       const name = nameOf(key);
-      const chain = key.startsWith("chain ") ? this.#appliedChains.get(name) : undefined;
-      if (chain !== undefined) current.chains.set(name, chain);
-      const map = key.startsWith("map ") ? this.#appliedMaps.get(name) : undefined;
-      if (map !== undefined) current.maps.set(name, map);
-      if (key.startsWith("set ")) this.#setDifference(key, name, desired.sets, current.sets);
+      const map = this.#maps.get(key);
+      if (map !== undefined) this.#mapDifference(key, map, desired.maps, current.maps);
+      else if (key.startsWith("set ")) this.#setDifference(key, name, desired.sets, current.sets);
+      else {
+        setOrDelete(desired.chains, name, this.#rendered.get(key)?.state);
+        setOrDelete(current.chains, name, this.#appliedChains.get(name));
+      }
     }
     return { desired, current };
+  }
+
+  #mapDifference(key: ObjectKey, map: DesiredMap, desired: MutableTable["maps"], current: MutableTable["maps"]): void {
+    const difference = map.difference();
+    if (map.isApplied) current.set(map.name, difference.current);
+    if (this.#isLive(key)) desired.set(map.name, map.isApplied ? difference.desired : map.state());
   }
 
   #setDifference(key: ObjectKey, name: string, desired: Map<string, SetState>, current: Map<string, SetState>): void {
@@ -322,10 +350,8 @@ export class DesiredTable {
   markApplied(): void {
     for (const key of this.#dirty) {
       const name = nameOf(key);
-      const rendered = this.#rendered.get(key);
-      if (key.startsWith("chain ")) setOrDelete(this.#appliedChains, name, rendered?.state as ChainState | undefined);
-      else if (key.startsWith("map "))
-        setOrDelete(this.#appliedMaps, name, rendered?.state as VerdictMapState | undefined);
+      if (key.startsWith("chain ")) setOrDelete(this.#appliedChains, name, this.#rendered.get(key)?.state);
+      else if (key.startsWith("map ")) this.#maps.get(key)?.markApplied(this.#isLive(key));
       else {
         const set = this.#isLive(key) ? this.#sets.get(key) : undefined;
         if (set === undefined) this.#appliedSets.get(name)?.markApplied(false);
@@ -342,14 +368,9 @@ export class DesiredTable {
   }
 
   #count(rendered: Rendered | undefined, sign: 1 | -1): void {
-    if (rendered?.kind !== "chain") return;
+    if (rendered === undefined) return;
     this.#counts.chains += sign;
     this.#counts.rules += sign * rendered.state.rules.length;
-  }
-
-  #register(key: ObjectKey, render: () => Rendered): void {
-    this.#renderers.set(key, render);
-    if (this.#isLive(key)) this.#stale.add(key);
   }
 
   #isLive(key: ObjectKey): boolean {
@@ -358,8 +379,16 @@ export class DesiredTable {
 
   #retain(key: ObjectKey): void {
     if (addCount(this.#referenceCounts, key, 1) > 1) return;
-    if (key.startsWith("set ")) this.#dirty.add(key);
-    else this.#stale.add(key);
+    if (key.startsWith("chain ")) this.#stale.add(key);
+    else this.#dirty.add(key);
+    for (const target of this.#mapTargets(key)) this.#retain(target);
+  }
+
+  /** Returns the chain of each element of a map, and nothing for another kind of object. */
+  #mapTargets(key: ObjectKey): ObjectKey[] {
+    if (!key.startsWith("map ")) return [];
+    const { elements } = must(this.#maps.get(key), `${key}, which a live chain refers to,`);
+    return [...elements.values()].flatMap((verdict) => verdictTarget(verdict) ?? []);
   }
 
   #release(key: ObjectKey): void {
@@ -371,12 +400,12 @@ export class DesiredTable {
     const rendered = this.#rendered.get(key);
     this.#rendered.delete(key);
     this.#count(rendered, -1);
-    for (const target of rendered?.references ?? []) this.#release(target);
+    for (const target of rendered?.references ?? this.#mapTargets(key)) this.#release(target);
   }
 }
 
 function renderedChain(state: ChainState): Rendered {
-  return { kind: "chain", state, references: chainReferences(state) };
+  return { state, references: chainReferences(state) };
 }
 
 function nameOf(key: ObjectKey): string {

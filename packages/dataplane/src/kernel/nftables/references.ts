@@ -1,5 +1,5 @@
 import { memoize, unreachable } from "@bulrush/base";
-import type { ChainState, Statement, VerdictMapState } from "@bulrush/nftables";
+import type { ChainState, Statement, Verdict } from "@bulrush/nftables";
 
 /** Identifies an object in a table by kind and name, such as "chain filter-cali-INPUT" or "set cali40s-...". */
 export type ObjectKey = string;
@@ -23,11 +23,9 @@ export function chainReferences(chain: ChainState): Set<ObjectKey> {
   return keys;
 }
 
-export function mapReferences(map: VerdictMapState): Set<ObjectKey> {
-  const keys = new Set<ObjectKey>();
-  for (const verdict of map.elements.values())
-    if (verdict.kind === "jump" || verdict.kind === "goto") keys.add(chainKey(verdict.chain));
-  return keys;
+/** Returns the key of the chain that a verdict leads to, if any. */
+export function verdictTarget(verdict: Verdict | undefined): ObjectKey | undefined {
+  return verdict?.kind === "jump" || verdict?.kind === "goto" ? chainKey(verdict.chain) : undefined;
 }
 
 function addReference(statement: Statement, keys: Set<ObjectKey>): void {
@@ -35,10 +33,11 @@ function addReference(statement: Statement, keys: Set<ObjectKey>): void {
     case "match":
       if (statement.right.kind === "set") keys.add(setKey(statement.right.name));
       return;
-    case "verdict":
-      if (statement.verdict.kind === "jump" || statement.verdict.kind === "goto")
-        keys.add(chainKey(statement.verdict.chain));
+    case "verdict": {
+      const target = verdictTarget(statement.verdict);
+      if (target !== undefined) keys.add(target);
       return;
+    }
     case "vmap":
       keys.add(mapKey(statement.map));
       return;

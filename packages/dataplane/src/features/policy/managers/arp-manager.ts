@@ -1,7 +1,6 @@
-import { compareStrings } from "@bulrush/base";
 import { addressesOf, type WorkloadEndpoints } from "../../../core/workload-endpoints.ts";
 import { DesiredTable } from "../../../kernel/nftables/desired-table.ts";
-import { ARP_TABLE, arpChain, arpOutput } from "../render/arp-chains.ts";
+import { ARP_TABLE, arpChain, ARP_DISPATCH, ARP_OUTPUT } from "../render/arp-chains.ts";
 import type { Manager } from "./manager.ts";
 
 /**
@@ -18,34 +17,30 @@ export class ArpManager implements Manager {
 
   constructor(endpoints: WorkloadEndpoints) {
     this.#endpoints = endpoints;
+    this.table.registerMap({ name: ARP_DISPATCH, key: "ifname", elements: new Map() });
     endpoints.onInterfaceChange.add((name) => this.#dirty.add(name));
   }
 
   completeDeferredWork(): void {
     const before = this.#addresses.size;
-    let isDispatchStale = false;
     for (const name of this.#dirty) {
       const addresses = this.#addressesOf(name);
       const text = addresses.join(" ");
-      const previous = this.#addresses.get(name);
-      if (text === (previous ?? "")) continue;
+      if (text === (this.#addresses.get(name) ?? "")) continue;
       if (text === "") {
         this.#addresses.delete(name);
         this.table.unregisterChain(arpChain(name, []).name);
-        isDispatchStale = true;
+        this.table.setMapElement(ARP_DISPATCH, name, undefined);
         continue;
       }
       const chain = arpChain(name, addresses);
       this.table.registerChain(chain.name, () => chain);
       this.#addresses.set(name, text);
-      isDispatchStale ||= previous === undefined;
+      this.table.setMapElement(ARP_DISPATCH, name, { kind: "goto", chain: chain.name });
     }
     this.#dirty.clear();
-    if (!isDispatchStale) return;
-    const { base, map } = arpOutput([...this.#addresses.keys()].sort(compareStrings));
-    this.table.registerMap(map);
-    if (this.#addresses.size === 0) this.table.unregisterBaseChain(base.name);
-    else if (before === 0) this.table.registerBaseChain(base);
+    if (before > 0 && this.#addresses.size === 0) this.table.unregisterBaseChain(ARP_OUTPUT.name);
+    else if (before === 0 && this.#addresses.size > 0) this.table.registerBaseChain(ARP_OUTPUT);
   }
 
   /** Returns the sorted IPv4 addresses of the workload on the interface. */

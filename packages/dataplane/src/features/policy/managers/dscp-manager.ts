@@ -26,7 +26,7 @@ export class DscpManager implements Manager {
     this.#tables = tables;
     this.#ipSets = ipSets;
     this.#endpoints = endpoints;
-    endpoints.onInterfaceChange.add(() => {
+    endpoints.onChange.add(() => {
       this.#stale = true;
     });
   }

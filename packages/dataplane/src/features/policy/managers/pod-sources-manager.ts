@@ -1,11 +1,10 @@
-import { compareStrings } from "@bulrush/base";
 import { type Family, familyOf } from "@bulrush/ip";
 import type { ToDataplane } from "@bulrush/proto";
 import { guardsOnlyCount, isCalicoInterface } from "@bulrush/verdict/node";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { type LocalWorkload, routedNets, type WorkloadEndpoints } from "../../../core/workload-endpoints.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
-import { podSourcesChain, podSourcesChainName, podSourcesMap } from "../render/raw-chains.ts";
+import { podSourcesChain, podSourcesChainName, POD_SOURCES } from "../render/raw-chains.ts";
 import type { Manager } from "./manager.ts";
 import { dropOnFailure } from "./render-guard.ts";
 
@@ -27,7 +26,7 @@ export class PodSourcesManager implements Manager {
     this.#config = config;
     this.#tables = tables;
     this.#endpoints = endpoints;
-    this.#registerMap();
+    for (const table of tables.values()) table.registerMap({ name: POD_SOURCES, key: "ifname", elements: new Map() });
     if (tables.size > 0) endpoints.onInterfaceChange.add((name) => this.#dirty.add(name));
   }
 
@@ -36,10 +35,8 @@ export class PodSourcesManager implements Manager {
   }
 
   completeDeferredWork(): void {
-    if (this.#dirty.size === 0) return;
     for (const name of this.#dirty) this.#update(name);
     this.#dirty.clear();
-    this.#registerMap();
   }
 
   #update(name: string): void {
@@ -51,6 +48,8 @@ export class PodSourcesManager implements Manager {
       guardsOnlyCount(this.#config, this.#endpoints.allowsUnknownPods) && !isCalicoInterface(this.#config, name);
     const object = `source check of interface ${name}`;
     const guard = onlyCounts ? { object, fallback: [] } : dropOnFailure(object);
+    const verdict = owner && ({ kind: "goto", chain: chainName } as const);
+    for (const table of this.#tables.values()) table.setMapElement(POD_SOURCES, name, verdict);
     for (const [family, table] of this.#tables)
       if (owner === undefined) table.unregisterChain(chainName);
       else
@@ -59,11 +58,6 @@ export class PodSourcesManager implements Manager {
           () => podSourcesChain(name, sourcesOf(owner, family), family, onlyCounts),
           guard,
         );
-  }
-
-  #registerMap(): void {
-    const map = podSourcesMap([...this.#registered].sort(compareStrings));
-    for (const table of this.#tables.values()) table.registerMap(map);
   }
 }
 

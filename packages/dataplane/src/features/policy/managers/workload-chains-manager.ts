@@ -45,14 +45,17 @@ export class WorkloadChainsManager implements Manager {
   /** Names of the registered connection limit chains. */
   readonly #limitChains = new Set<string>();
   #dispatchStale = true;
-  /** Whether the dispatch maps contain bridged pod addresses, which can change while the interface name does not. */
-  #hasBridged = false;
+  /** The interfaces whose pods the dispatch chains find by address, which can change while the name does not. */
+  #bridged: ReadonlySet<string> = new Set();
 
   constructor(config: DataplaneConfig, tables: DesiredTables, endpoints: WorkloadEndpoints, groups: PolicyGroups) {
     this.#config = config;
     this.#tables = tables;
     this.#endpoints = endpoints;
     this.#groups = groups;
+    for (const table of tables.values())
+      for (const [, dispatch] of DISPATCHES)
+        table.registerMap({ name: layered(LAYER, dispatch), key: "ifname", elements: new Map() });
     groups.onSelectorChange.add(() => {
       for (const name of this.#registered) this.#dirty.add(name);
     });
@@ -72,15 +75,15 @@ export class WorkloadChainsManager implements Manager {
     this.#updateAdminDown();
     for (const name of this.#dirty) {
       const workload = this.#endpoints.ownerOf(name);
+      const hasBridgedClaimant = this.#endpoints
+        .claimantsOf(name)
+        .some((key) => this.#endpoints.get(key)?.attachment?.kind === "bridged");
+      if (this.#bridged.has(name) || hasBridgedClaimant) this.#dispatchStale = true;
       if (workload !== undefined) {
-        if (!this.#registered.has(name) || this.#hasBridged || workload.attachment?.kind === "bridged")
-          this.#dispatchStale = true;
         this.#registered.add(name);
         this.#register(name, workload);
-      } else if (this.#registered.delete(name)) {
-        this.#dispatchStale = true;
-        this.#unregister(name);
-      }
+      } else if (this.#registered.delete(name)) this.#unregister(name);
+      this.#route(name);
     }
     if (this.#dispatchStale) this.#registerDispatch();
     if (this.#config.allowSpoofedSources && (this.#dirty.size > 0 || this.#dispatchStale)) this.#registerRpfSkip();
@@ -159,12 +162,19 @@ export class WorkloadChainsManager implements Manager {
     }
   }
 
+  /** Makes the dispatch maps lead to an interface's chains while those are registered. */
+  #route(name: string): void {
+    for (const [direction, dispatch] of DISPATCHES) {
+      const chain = layered(LAYER, endpointChain("workload", direction, name));
+      const verdict = this.#registered.has(name) ? ({ kind: "goto", chain } as const) : undefined;
+      for (const table of this.#tables.values()) table.setMapElement(layered(LAYER, dispatch), name, verdict);
+    }
+  }
+
   #registerDispatch(): void {
     const bridged = this.#endpoints.bridged();
-    const names = [...this.#registered].sort(compareStrings);
     for (const [direction, dispatch, side] of DISPATCHES) {
       const chainOf = (name: string): string => endpointChain("workload", direction, name);
-      const byInterface = new Map(names.map((name) => [name, chainOf(name)]));
       for (const [family, table] of this.#tables) {
         const byAddress = new Map(
           bridged.flatMap(({ endpoint }) =>
@@ -177,13 +187,13 @@ export class WorkloadChainsManager implements Manager {
             .filter((cidr) => familyOf(cidr) === family)
             .map((cidr) => ({ bridge, cidr, target: chainOf(endpoint.name) })),
         );
-        const targets = { byInterface, byAddress, bySubnet, allowsUnknownPods: this.#endpoints.allowsUnknownPods };
-        const { chain, maps } = workloadDispatch(dispatch, side, targets, family, this.#config);
+        const targets = { byAddress, bySubnet, allowsUnknownPods: this.#endpoints.allowsUnknownPods };
+        const { chain, map } = workloadDispatch(dispatch, side, targets, family, this.#config);
         table.registerChain(chain.name, () => chain);
-        for (const map of maps) table.registerMap(map);
+        table.registerMap(map);
       }
     }
-    this.#hasBridged = bridged.length > 0;
+    this.#bridged = new Set(bridged.map(({ endpoint }) => endpoint.name));
   }
 
   #registerRpfSkip(): void {

@@ -1,4 +1,4 @@
-import type { ChainState, VerdictMapState } from "@bulrush/nftables";
+import type { ChainState } from "@bulrush/nftables";
 import { chain, commented, layered, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
 import { boundedName } from "./names.ts";
@@ -29,24 +29,12 @@ export function arpChain(interfaceName: string, addresses: readonly string[]): C
   ]);
 }
 
-/** Renders the base chain and verdict map that dispatch the host's ARP packets by output interface. */
-export function arpOutput(interfaceNames: readonly string[]): {
-  readonly base: ChainState;
-  readonly map: VerdictMapState;
-} {
-  const map = layered(LAYER, DISPATCH);
-  return {
-    base: {
-      name: layered(LAYER, "OUTPUT"),
-      base: { type: "filter", hook: "output", priority: 0, policy: "accept" },
-      rules: [rule({ kind: "vmap", key: meta("oifname"), map })],
-    },
-    map: {
-      name: map,
-      key: "ifname",
-      elements: new Map(
-        interfaceNames.map((name) => [name, { kind: "goto", chain: layered(LAYER, arpChainName(name)) }]),
-      ),
-    },
-  };
-}
+/** The verdict map that leads from an output interface to its chain. */
+export const ARP_DISPATCH: string = layered(LAYER, DISPATCH);
+
+/** The base chain that dispatches the host's ARP packets by output interface. */
+export const ARP_OUTPUT: ChainState = {
+  name: layered(LAYER, "OUTPUT"),
+  base: { type: "filter", hook: "output", priority: 0, policy: "accept" },
+  rules: [rule({ kind: "vmap", key: meta("oifname"), map: ARP_DISPATCH })],
+};

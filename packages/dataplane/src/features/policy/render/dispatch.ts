@@ -1,4 +1,3 @@
-import { memoize } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { ChainState, RuleState, Statement, Verdict, VerdictMapState } from "@bulrush/nftables";
 import { guardsOnlyCount } from "@bulrush/verdict/node";
@@ -12,7 +11,7 @@ import { addressKey, equals, established, fibType, goto, hasBits, inNet, RETURN,
 import { allow } from "./verdicts.ts";
 import { addressOn, interfaceOn, isForeign, isPodBridge, type PacketSide } from "./workload-match.ts";
 
-/** A dispatch chain and its verdict map. They have the same name. */
+/** A dispatch chain and a verdict map that it uses. */
 export interface Dispatch {
   readonly chain: ChainState;
   readonly map: VerdictMapState;
@@ -21,11 +20,9 @@ export interface Dispatch {
 /** Endpoint chain names, without the layer prefix, by interface name. */
 export type ChainByInterface = ReadonlyMap<string, string>;
 
-/** Returns a shared verdict, so that the unchanged elements of a map that is rendered again compare by identity. */
-export const gotoVerdict: (chain: string) => Verdict = memoize(
-  4096,
-  (name: string): Verdict => ({ kind: "goto", chain: name }),
-);
+export function gotoVerdict(name: string): Verdict {
+  return { kind: "goto", chain: name };
+}
 
 function dispatchMap(layer: Layer, name: string, chains: ChainByInterface): VerdictMapState {
   const elements = new Map<string, Verdict>();
@@ -37,9 +34,8 @@ function lookup(layer: Layer, name: string, side: PacketSide): RuleState {
   return rule({ kind: "vmap", key: interfaceOn(side), map: layered(layer, name) });
 }
 
-/** Chain names of local workloads for one direction and IP family, without a prefix such as "filter-". */
+/** Chain names of bridged pods for one direction and IP family, without a prefix such as "filter-". */
 export interface WorkloadChains {
-  readonly byInterface: ChainByInterface;
   /**
    * Chain names of bridged pods, keyed by IP address because netfilter's IP hooks see the bridge, not the pod's port.
    */
@@ -53,14 +49,16 @@ export interface WorkloadChains {
 /**
  * Renders the chain that sends a packet to its workload's chain. It denies a connection that began on another
  * network and, unless unknown pods are allowed, a packet that belongs to no workload.
+ *
+ * The returned map is that of bridged pods. The caller maintains the map by interface, which has the chain's name.
  */
 export function workloadDispatch(
   name: string,
   side: PacketSide,
-  { allowsUnknownPods, byAddress, byInterface, bySubnet }: WorkloadChains,
+  { allowsUnknownPods, byAddress, bySubnet }: WorkloadChains,
   family: Family,
   config: DataplaneConfig,
-): { readonly chain: ChainState; readonly maps: readonly VerdictMapState[] } {
+): Dispatch {
   const bridged = { ...dispatchMap("filter", `${name}-bridged`, byAddress), key: addressKey(family) };
   const lookupBridged = rule(isPodBridge(side), { kind: "vmap", key: addressOn(side, family), map: bridged.name });
   // The bridge table decides which of its ports get a copy. Without it, every pod would get one.
@@ -84,7 +82,7 @@ export function workloadDispatch(
       ),
       ...unknownPods,
     ]),
-    maps: [dispatchMap("filter", name, byInterface), bridged],
+    map: bridged,
   };
 }
 

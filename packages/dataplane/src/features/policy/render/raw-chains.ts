@@ -1,10 +1,9 @@
 import { pushAll } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
-import type { ChainState, RuleState, Statement, VerdictMapState } from "@bulrush/nftables";
+import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { GuardName } from "@bulrush/verdict/node";
 import { hasFib } from "../../../config/kernel-features.ts";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
-import { gotoVerdict } from "./dispatch.ts";
 import { SKIP_RELAYED } from "./ipvs-chains.ts";
 import { chain, commented, layered, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
@@ -35,7 +34,8 @@ import { FROM_UNCLASSIFIED_VETH, isForeign, isPodBridge, POD_SETS, workloadMatch
 
 const LAYER = "raw";
 const FROM_WORKLOAD = "cali-from-wl";
-const POD_SOURCES = layered(LAYER, "cali-pod-sources");
+/** The verdict map that leads from a pod's interface to the check of its source addresses. */
+export const POD_SOURCES: string = layered(LAYER, "cali-pod-sources");
 const TO_LOOPBACK = inNet(address("dst", 4), "127.0.0.0/8");
 /** Matches the group addresses that a bridge does not forward (IEEE 802.1Q, table 8-1), such as that of LLDP. */
 const TO_RESERVED_MAC = match(payload("ether daddr"), "==", {
@@ -121,12 +121,6 @@ function ownSourcesOnly({ guardsOnlyCount, podBridges }: Topology): RuleState[] 
 
 export function podSourcesChainName(interfaceName: string): string {
   return layered(LAYER, endpointChain("workload", "egress", interfaceName));
-}
-
-/** Renders the map from each pod interface to its {@link podSourcesChain}. */
-export function podSourcesMap(interfaceNames: readonly string[]): VerdictMapState {
-  const elements = new Map(interfaceNames.map((name) => [name, gotoVerdict(podSourcesChainName(name))]));
-  return { name: POD_SOURCES, key: "ifname", elements };
 }
 
 /** Renders the chain that drops or only counts a pod's packets unless their source is in one of `cidrs`. */
