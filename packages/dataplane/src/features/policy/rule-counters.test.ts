@@ -55,6 +55,20 @@ describe("readRuleCounters()", () => {
     assert.deepEqual(counters.map(summarize), ["security|gnp/b|ingress|rule 0|3"]);
   });
 
+  it("finds the tier and direction in the shared chain of a run of tiers", () => {
+    const rules: readonly CountedRule[] = [
+      { chain: "filter-cali-ti-hash", comment: "Start of tier security" },
+      { chain: "filter-cali-ti-hash", target: "filter-cali-pi-gnp/a" },
+      { chain: "filter-cali-ti-hash", comment: "End of tier security", ...count(2) },
+      { chain: "filter-cali-pi-gnp/a", comment: "rule 0", ...count(3) },
+    ];
+    const counters = readRuleCounters({ rules: (family) => (family === "ip" ? [...rules] : []) });
+    assert.deepEqual(counters.map(summarize), [
+      "security||ingress|End of tier security|2",
+      "security|gnp/a|ingress|rule 0|3",
+    ]);
+  });
+
   it("sums counters across IP families, hooks and endpoints", () => {
     const mangleRules: readonly CountedRule[] = [
       { chain: "mangle-cali-pi-np/red/web", comment: "rule 0", ...count(10) },

@@ -1,27 +1,31 @@
 import { isStaged } from "@bulrush/calc/id-text";
 import type { Direction } from "@bulrush/model";
+import type { ChainState } from "@bulrush/nftables";
 import type { PolicyID, TierInfo, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { Listeners } from "../../../kernel/listeners.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
+import { renderTierRunChain } from "../render/endpoint-chain.ts";
 import { type Layer, layered } from "../render/layer.ts";
 import { shortPolicyId } from "../render/names.ts";
 import {
   groupChain,
   type GroupedTier,
   groupPolicies,
-  type ChainGroup,
   renderGroupChain,
+  tierRunChain,
+  tierRuns,
 } from "../render/policy-groups.ts";
 import type { Manager } from "./manager.ts";
 
 /**
- * Groups consecutive policies (see `groupPolicies`), and maintains the shared chain of each group.
+ * Groups consecutive policies (see `groupPolicies`), and maintains the shared chain of each group, and of each run of
+ * tiers (see `tierRuns`).
  *
  * Unused group chains are removed only in `completeDeferredWork()`, so another endpoint can reuse them until then. A
  * group chain's name determines its content, so the chain never needs an update.
  *
- * Invariant: `#refCounts` counts the endpoint chains that jump to each registered group chain, as listed in
+ * Invariant: `#refCounts` counts the endpoint chains that reach each registered group chain, as listed in
  * `#groupsByEndpointChain`.
  */
 export class PolicyGroups implements Manager {
@@ -61,11 +65,17 @@ export class PolicyGroups implements Manager {
     );
   }
 
-  /** Records which shared policy group chains an endpoint's chain jumps to. Empty `tiers` releases all references. */
+  /** Records which shared chains an endpoint's chain reaches. Empty `tiers` releases all references. */
   setReferences(endpointChain: string, layer: Layer, direction: Direction, tiers: readonly GroupedTier[]): void {
     const names: string[] = [];
-    for (const { groups } of tiers)
-      for (const group of groups) if (group.length > 1) names.push(this.#retain(layer, direction, group));
+    const retain = (chain: string, render: () => ChainState): void => {
+      names.push(this.#retain(layered(layer, chain), render));
+    };
+    for (const group of tiers.flatMap(({ groups }) => groups))
+      if (group.length > 1)
+        retain(groupChain(direction, group), () => renderGroupChain(layer, direction, group, this.#config));
+    for (const run of tierRuns(layer, tiers))
+      if (run.length > 1) retain(tierRunChain(direction, run), () => renderTierRunChain(direction, run, this.#config));
     for (const name of this.#groupsByEndpointChain.get(endpointChain) ?? []) this.#release(name);
     if (names.length === 0) this.#groupsByEndpointChain.delete(endpointChain);
     else this.#groupsByEndpointChain.set(endpointChain, names);
@@ -81,12 +91,11 @@ export class PolicyGroups implements Manager {
     this.#unused.clear();
   }
 
-  #retain(layer: Layer, direction: Direction, group: ChainGroup): string {
-    const name = layered(layer, groupChain(direction, group));
+  #retain(name: string, render: () => ChainState): string {
     const count = this.#refCounts.get(name);
     this.#refCounts.set(name, (count ?? 0) + 1);
     if (count !== undefined) return name;
-    const chain = renderGroupChain(layer, direction, group, this.#config);
+    const chain = render();
     for (const table of this.#tables.values()) table.registerChain(name, () => chain);
     return name;
   }

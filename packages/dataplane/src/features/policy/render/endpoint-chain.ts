@@ -7,7 +7,7 @@ import { flowLogRules } from "./flow-log-rule.ts";
 import { chain, commented, type Layer, layered, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
 import { profileChain } from "./names.ts";
-import { groupChain, type GroupedTier, RETURN_STRIDE } from "./policy-groups.ts";
+import { groupChain, type GroupedTier, RETURN_STRIDE, type TierRun, tierRunChain, tierRuns } from "./policy-groups.ts";
 import { sanitizeComment } from "./rule/comment.ts";
 import {
   clearMark,
@@ -105,7 +105,7 @@ export function renderEndpointChain(input: EndpointChainInput, config: Dataplane
     ...(input.bindingRecord === undefined ? [] : [commented(input.bindingRecord, verdict({ kind: "continue" }))]),
     ...hairpinRules(input),
     getCommonRules(input.layer, config).clearVerdict,
-    ...tierRules(input, config),
+    ...tierRuns(input.layer, input.tiers).flatMap((run) => runRules(input, run, config)),
     ...endRules(input, config),
   ]);
 }
@@ -130,6 +130,19 @@ function hairpinRules({ hairpin, layer }: EndpointChainInput): RuleState[] {
   return [commented("Service hairpin", ...hairpin, COUNTER, decide(layer, "accepted"))];
 }
 
+/** Renders the shared chain of a run of tiers. All kinds of endpoint chains in the filter layer treat tiers alike. */
+export function renderTierRunChain(direction: Direction, tiers: TierRun, config: DataplaneConfig): ChainState {
+  const rules = tierRules({ direction, kind: "workload", layer: "filter", tiers }, config);
+  return chain("filter", tierRunChain(direction, tiers), rules);
+}
+
+/** Renders a single tier in place, or the jump to a longer run. A denial that returns also has the accept mark. */
+function runRules(input: EndpointChainInput, run: TierRun, config: DataplaneConfig): RuleState[] {
+  if (run.length === 1) return tierRules({ ...input, tiers: run }, config);
+  const { jumpTo, returnAccepted } = getCommonRules(input.layer, config);
+  return [jumpTo(layered(input.layer, tierRunChain(input.direction, run))), returnAccepted];
+}
+
 /**
  * Renders the jumps to each tier's policies and policy groups, in order. Most policies leave a packet undecided, so the
  * rule that returns early for accepted packets is added only after every fifth jump.
@@ -139,7 +152,10 @@ function hairpinRules({ hairpin, layer }: EndpointChainInput): RuleState[] {
  *     if undecided, jump 6, 7, ...; if accepted, return
  *     if not passed, deny
  */
-function tierRules({ direction, kind, layer, tiers }: EndpointChainInput, config: DataplaneConfig): RuleState[] {
+function tierRules(
+  { direction, kind, layer, tiers }: Pick<EndpointChainInput, "direction" | "kind" | "layer" | "tiers">,
+  config: DataplaneConfig,
+): RuleState[] {
   const { pass } = config.marks;
   const { jumpTo, jumpIfUndecided, returnAccepted, untrackAccepted } = getCommonRules(layer, config);
   const earlyReturn = kind === "untracked" ? [untrackAccepted, returnAccepted] : [returnAccepted];

@@ -63,9 +63,14 @@ function mergeSingles(groups: readonly ChainGroup[]): ChainGroup[] {
     }
     if (open === undefined) merged.push((open = []));
     open.push(id);
-    if (crc32(id.name) % MERGE_LENGTH === 0 || open.length === 2 * MERGE_LENGTH) open = undefined;
+    if (endsChain(id.name, open.length)) open = undefined;
   }
   return merged;
+}
+
+/** Returns whether a shared chain ends after the policy or tier `name`, which is its entry number `length`. */
+function endsChain(name: string, length: number): boolean {
+  return crc32(name) % MERGE_LENGTH === 0 || length === 2 * MERGE_LENGTH;
 }
 
 /**
@@ -112,4 +117,34 @@ export interface GroupedTier {
   readonly defaultAction: TierInfo["default_action"];
   /** The tier's policy groups. Never empty, because tiers without enforced policies are omitted. */
   readonly groups: readonly ChainGroup[];
+}
+
+/** An endpoint with up to this many tiers has their rules in its own chain, which saves each packet a jump. */
+const MAX_INLINE_TIERS = 8;
+
+/** Consecutive tiers. A run of two or more has its own chain, which all endpoints with that run share. */
+export type TierRun = readonly GroupedTier[];
+
+/**
+ * Splits an endpoint's tiers into runs, so that the ruleset does not grow with the product of tiers and pods. As with
+ * policies, a hash of the tier's name decides where a run ends. Only the filter layer has a chain for each pod.
+ */
+export function tierRuns(layer: Layer, tiers: readonly GroupedTier[]): TierRun[] {
+  if (layer !== "filter" || tiers.length <= MAX_INLINE_TIERS) return tiers.map((tier) => [tier]);
+  const runs: GroupedTier[][] = [];
+  let open: GroupedTier[] | undefined;
+  for (const tier of tiers) {
+    if (open === undefined) runs.push((open = []));
+    open.push(tier);
+    if (endsChain(tier.name, open.length)) open = undefined;
+  }
+  return runs;
+}
+
+/** Returns the chain name of a run of tiers, without a prefix such as "filter-". It has a hash of the chain's content. */
+export function tierRunChain(direction: Direction, run: TierRun): string {
+  const lines = run.map(({ name, defaultAction, groups }) =>
+    [name, defaultAction, ...groups.map((group) => groupChain(direction, group))].join(" "),
+  );
+  return `${direction === "ingress" ? "cali-ti-" : "cali-to-"}${digestOf(lines.join("\n"))}`;
 }
