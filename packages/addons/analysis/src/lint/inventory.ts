@@ -95,7 +95,18 @@ export function buildInventory(
   const isKubernetesPod = ({ key }: KeyValue): boolean => key.type === "WorkloadEndpoint" && key.orchestrator === "k8s";
   for (const update of updates) if (pods.length === 0 || !isKubernetesPod(update)) add(members, update);
   const hostNetwork: Member[] = [];
-  for (const [isHostNetwork, group] of Map.groupBy(pods, isOnHostNetwork))
+  // Most pods have an endpoint already, and converting one again costs as much as all of its other checks.
+  const endpoints = new Map(
+    converted.filter(isKubernetesPod).map((update) => [(update.key as { workload: string }).workload, update]),
+  );
+  const withoutEndpoint: Resource[] = [];
+  for (const pod of pods) {
+    const { namespace = "default", name } = pod.metadata;
+    const update = endpoints.get(`${namespace}/${name}`);
+    if (update === undefined || isOnHostNetwork(pod)) withoutEndpoint.push(pod);
+    else add(members, update);
+  }
+  for (const [isHostNetwork, group] of Map.groupBy(withoutEndpoint, isOnHostNetwork))
     for (const update of convertResources(group.map(asRunning)).updates.filter(isKubernetesPod))
       add(isHostNetwork ? hostNetwork : members, update);
   const namespaces = new Set(

@@ -47,6 +47,22 @@ export async function loadRepository(
   return assumeCluster(await readRepository(paths, options), options);
 }
 
+function accountProfile({ metadata, spec }: PodResource): string {
+  return `${SERVICE_ACCOUNT_PROFILE_PREFIX}${metadata.namespace}.${spec?.serviceAccountName ?? "default"}`;
+}
+
+/**
+ * Returns whether nothing needs to be assumed for a pod, as for most pods in the dump of a cluster. They are then not
+ * validated twice. The pod may be invalid.
+ */
+function isComplete(pod: PodResource, seenProfiles: ReadonlySet<string>): boolean {
+  const { spec, status } = pod;
+  const account: unknown = spec?.serviceAccountName ?? "default";
+  const ip: unknown = status?.podIP ?? status?.podIPs?.[0]?.ip;
+  const isPlaced = Boolean(spec?.nodeName) && typeof ip === "string" && ip !== "";
+  return isPlaced && typeof account === "string" && seenProfiles.has(accountProfile(pod));
+}
+
 /** Gives every pod a unique name, a node and an address, and adds the Namespaces, ServiceAccounts and Nodes in use. */
 export function assumeCluster(repository: Repository, options: AssumeOptions = {}): Repository {
   const { nodes = [ASSUMED_NODE] } = options;
@@ -59,8 +75,12 @@ export function assumeCluster(repository: Repository, options: AssumeOptions = {
   );
   const assumed: RepositoryResource[] = [];
   let scheduled = 0;
+  /** The profiles of the Namespaces and ServiceAccounts that were already looked for. */
+  const seen = new Set<string>();
   const resources = named.map((entry): RepositoryResource => {
     const assume = (kind: string, metadata: Resource["metadata"], profile = ""): void => {
+      if (seen.has(profile)) return;
+      if (profile !== "") seen.add(profile);
       const resource = applyDefaults({ apiVersion: "v1", kind, metadata });
       if (defined.has(resourceIdentity(resource)) || profiles.has(profile)) return;
       defined.add(resourceIdentity(resource));
@@ -69,11 +89,12 @@ export function assumeCluster(repository: Repository, options: AssumeOptions = {
     const { namespace, name } = entry.resource.metadata;
     if (namespace === undefined) return entry;
     assume("Namespace", { name: namespace }, NAMESPACE_PROFILE_PREFIX + namespace);
-    if (!isPod(entry) || validateResource(entry.resource).some(isBlocking)) return entry;
+    if (!isPod(entry)) return entry;
     let pod = entry.resource as PodResource;
+    if (isComplete(pod, seen) || validateResource(pod).some(isBlocking)) return entry;
     if (isFinishedPod(pod) || pod.spec?.hostNetwork === true) return entry;
     const account = pod.spec?.serviceAccountName ?? "default";
-    assume("ServiceAccount", { name: account, namespace }, `${SERVICE_ACCOUNT_PROFILE_PREFIX}${namespace}.${account}`);
+    assume("ServiceAccount", { name: account, namespace }, accountProfile(pod));
     if (!pod.spec?.nodeName) {
       const nodeName = nodes[scheduled++ % nodes.length] ?? "";
       assume("Node", { name: nodeName });
