@@ -139,6 +139,23 @@ for (const plugin of ["ptp", "calico"] as const)
       assert.ok(new Set(host.flows.deleted).isSupersetOf(new Set(released)));
     });
 
+    it("does not delay the sweep for another node's pod during a rollout", async () => {
+      await startNode();
+      for (const pod of [1, 2, 3]) await stopPod(pod);
+      await host.send(dataplane, { msg: "AddressNotices", owned: ["10.65.1.1"], vacant: [] });
+      await host.advance(500);
+      assert.ok(host.flows.deleted.includes("10.65.1.1"));
+    });
+
+    it("is swept without the rollout's delay once a pod has had to wait for a reused address", async () => {
+      await startNode();
+      for (const pod of [1, 2, 3]) await stopPod(pod);
+      await startPod(3);
+      for (const pod of [4, 5, 6]) await stopPod(pod);
+      await host.advance(500);
+      assert.ok(host.flows.deleted.includes(addressOf(6)));
+    });
+
     for (const TerminateDeniedConnections of ["true", "false"])
       it(`loses a denied flow that predates it within 15 s (revocation: ${TerminateDeniedConnections})`, async () => {
         await startNode({ settings: { TerminateDeniedConnections } });
