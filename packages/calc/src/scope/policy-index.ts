@@ -1,5 +1,5 @@
-import { addCount, memoizeByIdentity, setOrDelete } from "@bulrush/base";
-import type { Policy } from "@bulrush/model";
+import { addCount, setOrDelete } from "@bulrush/base";
+import { type Policy, sameValue } from "@bulrush/model";
 import { type Selector, tryParseSelector } from "@bulrush/selector";
 import { IndexedItem, IndexedSelector } from "../labels/indexed.ts";
 import { LabelIndex } from "../labels/label-index.ts";
@@ -10,9 +10,6 @@ import { ALL_SELECTOR } from "../sets/ip-set-spec.ts";
 import { type Selectable, widen } from "./peer-index.ts";
 import { TAGS, versionsOf } from "./tags.ts";
 import { type Topic, type Topics, type TopicSpec } from "./topics.ts";
-
-/** The replicas of a workload share their label map. */
-const labelSetOf = memoizeByIdentity(makeLabelSet);
 
 /** A policy selector, and the tag of the policies that a node needs if one of its endpoints matches. */
 class Target extends IndexedSelector {
@@ -29,13 +26,18 @@ class Target extends IndexedSelector {
   }
 }
 
-class Endpoint extends IndexedItem<Target> {
-  /** The topic of the endpoint's node. */
-  readonly topic: Topic;
+/** Endpoints with the same labels and profiles, which are matched against the selectors once. */
+class Replicas extends IndexedItem<Target> {
+  /** Usually the label map, which the pods of a workload share. */
+  readonly id: object;
+  readonly profileIds: readonly string[];
+  /** The number of these endpoints on each node, by the node's topic. */
+  readonly nodes: Map<Topic, number> = new Map();
 
-  constructor(topic: Topic) {
+  constructor(id: object, profileIds: readonly string[]) {
     super();
-    this.topic = topic;
+    this.id = id;
+    this.profileIds = profileIds;
   }
 }
 
@@ -45,8 +47,11 @@ class Endpoint extends IndexedItem<Target> {
  */
 export class PolicyIndex {
   readonly #maxSelectors: number;
-  readonly #endpoints = new Map<string, Endpoint>();
-  readonly #index: LabelIndex<Endpoint, Target>;
+  readonly #relink: (target: Target, node: Topic, change: 1 | -1) => void;
+  /** The replicas to which each endpoint belongs, by its path. */
+  readonly #byEndpoint = new Map<string, Replicas>();
+  readonly #replicas = new Map<Replicas["id"], Replicas>();
+  readonly #index: LabelIndex<Replicas, Target>;
   readonly #targets = new Map<string, Target>();
   readonly #byPolicy = new Map<string, readonly Target[]>();
   /** The cost of each namespace's targets, in selectors. */
@@ -55,19 +60,43 @@ export class PolicyIndex {
   /** @param maxSelectors The number of selectors that are matched exactly for one namespace. */
   constructor(topics: Topics, profiles: ProfileLabelIndex, topicOf: (tag: string) => TopicSpec, maxSelectors: number) {
     this.#maxSelectors = maxSelectors;
+    this.#relink = ({ tag }, node, change) =>
+      change > 0 ? topics.link(node, topicOf(tag)) : topics.unlink(node, topicOf(tag));
     this.#index = new LabelIndex(
-      ({ tag }, { topic }, sign) => (sign > 0 ? topics.link(topic, topicOf(tag)) : topics.unlink(topic, topicOf(tag))),
-      this.#endpoints,
+      (target, { nodes }, change) => {
+        for (const node of nodes.keys()) this.#relink(target, node, change);
+      },
+      this.#replicas,
       profiles,
     );
   }
 
   /** Sets an endpoint of the node with this topic, or removes it if `value` is undefined. */
-  setEndpoint(topic: Topic, path: string, value: Selectable | undefined): void {
-    const endpoint = this.#endpoints.get(path) ?? new Endpoint(topic);
-    setOrDelete(this.#endpoints, path, value && endpoint);
-    if (value === undefined) this.#index.removeItem(endpoint);
-    else this.#index.setItem(endpoint, labelSetOf(value.labels ?? new Map()), value.profile_ids ?? []);
+  setEndpoint(node: Topic, path: string, value: Selectable | undefined): void {
+    const old = this.#byEndpoint.get(path);
+    const next = value && this.#replicasOf(value);
+    setOrDelete(this.#byEndpoint, path, next);
+    if (next !== undefined) this.#count(next, node, 1);
+    if (old !== undefined) this.#count(old, node, -1);
+  }
+
+  #replicasOf({ labels = new Map(), profile_ids: profileIds = [] }: Selectable): Replicas {
+    const known = this.#replicas.get(labels);
+    if (known !== undefined && sameValue(known.profileIds, profileIds)) return known;
+    const replicas = new Replicas(known === undefined ? labels : {}, profileIds);
+    this.#replicas.set(replicas.id, replicas);
+    this.#index.setItem(replicas, makeLabelSet(labels), profileIds);
+    return replicas;
+  }
+
+  /** A node has one link per match while it has any of the replicas. */
+  #count(replicas: Replicas, node: Topic, change: 1 | -1): void {
+    const count = addCount(replicas.nodes, node, change);
+    const isFirstOrLast = count === (change > 0 ? 1 : 0);
+    if (isFirstOrLast) for (const target of replicas.matches) this.#relink(target, node, change);
+    if (replicas.nodes.size > 0) return;
+    this.#replicas.delete(replicas.id);
+    this.#index.removeItem(replicas);
   }
 
   onProfileChanged(name: string): void {

@@ -7,6 +7,9 @@ import type { Violation, Transport, TransportHandlers } from "./transport.ts";
 /** Time allowed for the peer to reply to a close frame. */
 const CLOSE_TIMEOUT_MS = 2000;
 
+/** Up to this total size, frames fit in Node's buffer pool, and one copy costs less than a write of several buffers. */
+const MAX_JOINED_BYTES = 4095;
+
 /** WebSocket close codes for oversized messages and other protocol violations (RFC 6455 section 7.4.1). */
 const CLOSE_TOO_BIG = 1009;
 const CLOSE_PROTOCOL_ERRORS: ReadonlySet<number> = new Set([1002, 1003, 1007, 1008]);
@@ -115,6 +118,11 @@ function websocketTransport(websocket: SyncSocket, socket: Duplex, client: Clien
       const [first] = frames;
       if (frames.length === 1 && first !== undefined) {
         socket.write(first, done);
+        return;
+      }
+      const bytes = frames.reduce((sum, { length }) => sum + length, 0);
+      if (bytes <= MAX_JOINED_BYTES) {
+        socket.write(Buffer.concat(frames, bytes), done);
         return;
       }
       const last = frames.length - 1;
