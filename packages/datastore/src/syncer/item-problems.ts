@@ -81,7 +81,7 @@ export class ItemProblems {
   }
 
   delete({ kind, namespace, name }: ItemKey): void {
-    if (!this.#byItem.delete(itemId({ kind, namespace, name }))) return;
+    if (this.#byItem.size === 0 || !this.#byItem.delete(itemId({ kind, namespace, name }))) return;
     this.#logger?.info("Invalid resource was fixed or deleted", { kind, namespace, name });
     this.#onChange();
   }

@@ -106,7 +106,7 @@ export class KubeTransport {
     const deadline = new AbortController();
     const canceled = AbortSignal.any([signal, deadline.signal]);
     const startTimeoutMs = Math.min(request.timeoutMs ?? TIMEOUT_MS, TIMEOUT_MS);
-    const cancelTimer = this.#startTimer(op, startTimeoutMs, deadline);
+    const cancelTimer = this.#clock.after(startTimeoutMs, () => this.#timeOut(op, startTimeoutMs, deadline));
     try {
       const response = await this.#exchange(request, credentials, canceled);
       const { statusCode: status = 0, headers } = response;
@@ -247,12 +247,20 @@ export class KubeTransport {
     deadline: AbortController,
     canceled: AbortSignal,
   ): AsyncGenerator<Buffer> {
-    let cancelTimer = this.#startTimer(op, timeoutMs, deadline);
+    /** The monotonic time since which a chunk is awaited, or undefined while the consumer has the last one. */
+    let waitingSinceMs: number | undefined = this.#clock.monotonicMs();
+    // One timer serves all chunks. Replacing it for each would cost every watch event a system timer.
+    const checkIdle = (): void => {
+      const idleMs = waitingSinceMs === undefined ? 0 : this.#clock.monotonicMs() - waitingSinceMs;
+      if (idleMs >= timeoutMs) this.#timeOut(op, timeoutMs, deadline);
+      else cancelTimer = this.#clock.after(timeoutMs - idleMs, checkIdle);
+    };
+    let cancelTimer = this.#clock.after(timeoutMs, checkIdle);
     try {
       for await (const chunk of response) {
-        cancelTimer();
+        waitingSinceMs = undefined;
         yield chunk as Buffer;
-        cancelTimer = this.#startTimer(op, timeoutMs, deadline);
+        waitingSinceMs = this.#clock.monotonicMs();
       }
     } catch (error) {
       if (!canceled.aborted) throw networkError(op, error);
@@ -262,13 +270,11 @@ export class KubeTransport {
     canceled.throwIfAborted();
   }
 
-  #startTimer(op: string, timeoutMs: number, deadline: AbortController): () => void {
-    return this.#clock.after(timeoutMs, () => {
-      deadline.abort(new KubeError("KUBE_TIMEOUT", op, `no response for ${timeoutMs / 1000} s`));
-      // A timeout suggests a half-open connection. The idle pooled connections are then probably half open too.
-      for (const { freeSockets } of Object.values(this.#agents))
-        for (const socket of Object.values(freeSockets).flat()) socket?.destroy();
-    });
+  #timeOut(op: string, timeoutMs: number, deadline: AbortController): void {
+    deadline.abort(new KubeError("KUBE_TIMEOUT", op, `no response for ${timeoutMs / 1000} s`));
+    // A timeout suggests a half-open connection. The idle pooled connections are then probably half open too.
+    for (const { freeSockets } of Object.values(this.#agents))
+      for (const socket of Object.values(freeSockets).flat()) socket?.destroy();
   }
 }
 

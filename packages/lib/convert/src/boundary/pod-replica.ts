@@ -5,12 +5,13 @@
  */
 import { cidrOf, formatCidr, parseAddress } from "@bulrush/ip";
 import { dnsSubdomain, type WorkloadEndpointResource } from "@bulrush/model";
-import type { ConvertedItem } from "../item/item.ts";
-import type { PodConversionOptions } from "../kubernetes/pod.ts";
+import type { ConvertedItem, ItemKey } from "../item/item.ts";
+import { isVisiblePod, type PodConversionOptions, podEndpointName } from "../kubernetes/pod.ts";
 import { formatWorkloadName, workloadInterfaceName } from "../kubernetes/workload-name.ts";
 
-/** The fields that differ between replicas, before validation. A field that the pod lacks is empty or zero. */
+/** The fields of a pod that are known without decoding it, before validation. A field that the pod lacks is empty or zero. */
 interface PodReplica {
+  readonly namespace: string;
   readonly name: string;
   readonly uid: string;
   readonly revision: string;
@@ -18,6 +19,7 @@ interface PodReplica {
   readonly createdAt: number;
   readonly containerID: string;
   readonly node: string;
+  readonly hostNetwork: boolean;
   readonly podIP: string;
   readonly podIPs: readonly string[];
 }
@@ -25,23 +27,40 @@ interface PodReplica {
 /** The start of the year 10000, in seconds since the epoch. */
 const MAX_CREATED_AT = 253_402_300_800;
 
+/** Returns the key of the item that `toItem` returns for a pod, or undefined if it returns none. */
+export function podKeyOf({ namespace, name, node, hostNetwork }: PodReplica): ItemKey | undefined {
+  const kind = "WorkloadEndpoint";
+  const pod = { apiVersion: "v1", kind: "Pod", metadata: { name }, spec: { nodeName: node, hostNetwork } };
+  if (!isVisiblePod(pod)) return undefined;
+  try {
+    return { kind, namespace, name: podEndpointName(pod) };
+  } catch {
+    // An item that cannot be converted keeps the name of its object.
+    return { kind, namespace, name };
+  }
+}
+
+/** Returns whether a pod is valid, has addresses in its status, and is neither terminating nor static. */
+export function isExample({ issues = [], facts, value }: ConvertedItem): boolean {
+  if (value === undefined || issues.length > 0 || facts !== undefined) return false;
+  return !value.metadata.annotations && !value.metadata.deletionTimestamp;
+}
+
 /**
- * Returns what `toItem` returns for a pod, given the item of another one. The two may differ only in the fields of
- * `pod` and in the values of the CNI plugin's address annotations, and must be far below the limits on one object.
+ * Returns what `toItem` returns for a pod, given the item of another one that passes {@link isExample}. The two may
+ * differ only in name, UID, revision, creation time, container ID, node and addresses, and must be far below the limits on one object.
  * The items share their labels, ports and profiles.
  *
- * @returns Undefined unless both pods are valid, have addresses in their status, and are neither terminating nor static.
+ * @returns Undefined unless those fields of `pod` are valid.
  */
 export function replicaOf(
   first: ConvertedItem,
   pod: PodReplica,
   options: PodConversionOptions,
 ): ConvertedItem | undefined {
-  const { kind, namespace, issues = [], facts, value } = first;
+  const { kind, namespace, issues = [], value } = first;
   const { name: podName, uid, revision: resourceVersion, createdAt, node, podIP, podIPs } = pod;
-  if (value === undefined || issues.length > 0 || facts !== undefined) return undefined;
   const { apiVersion, metadata, spec } = value as Required<WorkloadEndpointResource>;
-  if (metadata.annotations || metadata.deletionTimestamp) return undefined;
   if (!hasValidIdentity(pod)) return undefined;
   if (podIPs.length !== spec.ipNetworks?.length || podIP !== podIPs[0]) return undefined;
   const addresses = podIPs.map(parseAddress);

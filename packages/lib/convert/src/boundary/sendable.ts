@@ -1,4 +1,4 @@
-import { formatIssue, formatKey, validateV1 } from "@bulrush/model";
+import { formatIssue, validateV1 } from "@bulrush/model";
 import type { KeyValue } from "../v1/converter.ts";
 
 // Size limits that ensure the sync protocol can carry every key-value pair. Typha's wire-agreement test checks them
@@ -29,8 +29,8 @@ const REVALIDATE_BYTES = 512 * 1024;
  * Returns an upper bound of a v1 value's encoded size in bytes. Throws a RangeError if the key or value exceeds the
  * sync protocol's limits, or if agents would reject it.
  */
-export function checkSendable({ key, value }: KeyValue): number {
-  if (formatKey(key).length > MAX_PATH_LENGTH) throw new RangeError(`The key exceeds ${MAX_PATH_LENGTH} characters`);
+export function checkSendable({ key, value }: KeyValue, path: string): number {
+  if (path.length > MAX_PATH_LENGTH) throw new RangeError(`The key exceeds ${MAX_PATH_LENGTH} characters`);
   const bytes = encodedBytes(value, 0);
   if (bytes > REVALIDATE_BYTES && key.type === "Policy") {
     const [issue] = validateV1(key, value);

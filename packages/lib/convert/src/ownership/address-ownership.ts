@@ -15,8 +15,11 @@ import { filterClaims, isRange, type AddressUse } from "./claims.ts";
 import { conflictOf, isConflict } from "./conflicts.ts";
 import { type Claim, type Claimant, contest, type Decide, isGranted } from "./precedence.ts";
 
-/** Addresses are indexed in buckets of this many low bits, so that a change of a range finds the claims inside it. */
-const BUCKET_BITS = 8;
+/**
+ * Addresses are indexed in buckets of this many low bits, so that a change of a range finds the claims inside it. A
+ * bucket has the size of a default IPAM block, which then does not have its neighbors' addresses decided again.
+ */
+const BUCKET_BITS = 6;
 /** An address with more claims than this is decided once per batch, because each decision visits all its claims. */
 const MAX_EAGER_CLAIMS = 64;
 

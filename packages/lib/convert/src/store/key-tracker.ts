@@ -57,8 +57,12 @@ interface BudgetLink {
   readonly onMissing?: () => void;
 }
 
+interface Pair extends KeyValue {
+  readonly path: string;
+}
+
 interface Conversion {
-  readonly pairs: KeyValue[];
+  readonly pairs: Pair[];
   /** Estimated encoded size, in bytes, of the v1 values converted from one resource. */
   readonly bytes: number;
   readonly validity: Validity;
@@ -153,8 +157,8 @@ export class KeyTracker {
     { pairs, validity, issues }: Conversion,
     updates: Update[],
   ): TrackedChange {
-    for (const { key } of pairs) {
-      const owner = SHARED_KEYS.has(key.type) ? this.#claims.get(formatKey(key))?.[0]?.id : id;
+    for (const { key, path } of pairs) {
+      const owner = SHARED_KEYS.has(key.type) ? this.#claims.get(path)?.[0]?.id : id;
       if (owner !== id)
         issues.push(warningAt([], `This resource is ignored because "${owner}" has the same ${key.type} key`));
     }
@@ -209,10 +213,10 @@ export class KeyTracker {
   #pairsOf(item: ConvertedItem): Conversion {
     const issues = [...(item.issues ?? [])];
     let bytes = 0;
-    const attempt = (resource: Resource | undefined): KeyValue[] | undefined => {
+    const attempt = (resource: Resource | undefined): Pair[] | undefined => {
       try {
-        const converted = resource && [...quarantineOf(item), ...this.#convert(resource, item)];
-        bytes = converted?.reduce((sum, pair) => sum + checkSendable(pair), 0) ?? 0;
+        const converted = resource && [...quarantineOf(item), ...this.#convert(resource, item)].map(withPath);
+        bytes = converted?.reduce((sum, pair) => sum + checkSendable(pair, pair.path), 0) ?? 0;
         return converted;
       } catch (error) {
         if (resource === item.value) issues.push(errorAt([], `Conversion failed: ${messageOf(error)}`));
@@ -226,12 +230,10 @@ export class KeyTracker {
   }
 
   /** Returns the updates that replace a resource's current v1 keys with `pairs`. */
-  #replace(id: string, pairs: readonly KeyValue[], revision: string, details?: Details): Update[] {
+  #replace(id: string, pairs: readonly Pair[], revision: string, details?: Details): Update[] {
     const old = this.#keysOf(id);
     const obsolete = old && new Map(old.map((key) => [formatKey(key), key]));
-    let updates = pairs.map(({ key, value }): Update => {
-      // The copy is flat. The cache would otherwise keep a wrapper around every concatenated path.
-      const path = copyString(formatKey(key));
+    let updates = pairs.map(({ key, path, value }): Update => {
       const existed = obsolete?.delete(path);
       return { key, path, value, revision, type: existed ? "updated" : "new", ...details };
     });
@@ -272,6 +274,11 @@ export class KeyTracker {
 }
 
 type Details = Omit<Update, "key" | "path" | "value" | "revision" | "type">;
+
+function withPath({ key, value }: KeyValue): Pair {
+  // The copy is flat. The cache would otherwise keep a wrapper around every concatenated path.
+  return { key, path: copyString(formatKey(key)), value };
+}
 
 function isShared({ key }: Update): boolean {
   return SHARED_KEYS.has(key.type);

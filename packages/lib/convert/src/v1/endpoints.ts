@@ -47,7 +47,8 @@ const compact = (list: string[]): readonly string[] => (list.length === 0 ? NONE
  */
 export function workloadEndpointConverter(): Converter<WorkloadEndpointResource> {
   const interner = new ValueInterner();
-  let last: { readonly resource: WorkloadEndpointResource; readonly parts: TemplateParts } | undefined;
+  /** Replicas share their object of labels. */
+  const templates = new WeakMap<StringMap, Template>();
   return (resource, item) => {
     const { metadata, spec } = resource;
     const pod = item.subject?.kind === "Pod" ? item.subject.name : undefined;
@@ -67,9 +68,13 @@ export function workloadEndpointConverter(): Converter<WorkloadEndpointResource>
       workload: [item.namespace, name.workload].join("/"),
       endpoint: interner.text(name.endpoint),
     };
-    if (last === undefined || !sharesTemplateParts(last.resource, resource))
-      last = { resource, parts: templatePartsOf(metadata, spec, interner) };
-    const value = workloadEndpointOf(metadata, spec, last.parts, interner);
+    const labels = metadata.labels ?? NO_LABELS;
+    let template = templates.get(labels);
+    if (template === undefined || !sharesTemplateParts(template.spec, spec)) {
+      template = { spec, parts: templatePartsOf(metadata, spec, interner) };
+      if (pod) templates.set(labels, template);
+    }
+    const value = workloadEndpointOf(metadata, spec, template.parts, interner);
     // An endpoint that is stored as such has a UID of its own, which the container runtime does not know.
     if (pod && metadata.uid) value.uid_hash = uidHash(metadata.uid);
     return [{ key, value }];
@@ -78,6 +83,11 @@ export function workloadEndpointConverter(): Converter<WorkloadEndpointResource>
 
 /** The interned parts of an endpoint. */
 type TemplateParts = Required<Pick<WorkloadEndpoint, "profile_ids" | "labels" | "ports">>;
+
+interface Template {
+  readonly spec: WorkloadEndpointSpec;
+  readonly parts: TemplateParts;
+}
 
 function templatePartsOf(
   metadata: ResourceMetadata,
@@ -91,14 +101,9 @@ function templatePartsOf(
   };
 }
 
-/** Returns whether two endpoints share the objects that {@link templatePartsOf} reads, as listed replicas do. */
-function sharesTemplateParts(a: WorkloadEndpointResource, b: WorkloadEndpointResource): boolean {
-  return (
-    a.metadata.labels === b.metadata.labels &&
-    a.spec?.profiles === b.spec?.profiles &&
-    a.spec?.ports === b.spec?.ports &&
-    a.spec?.serviceAccountName === b.spec?.serviceAccountName
-  );
+/** Returns whether two specs share the objects that {@link templatePartsOf} reads, as those of replicas do. */
+function sharesTemplateParts(a: WorkloadEndpointSpec, b: WorkloadEndpointSpec): boolean {
+  return a.profiles === b.profiles && a.ports === b.ports && a.serviceAccountName === b.serviceAccountName;
 }
 
 function workloadEndpointOf(

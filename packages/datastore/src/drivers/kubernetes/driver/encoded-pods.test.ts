@@ -121,8 +121,13 @@ function randomPods(): Pod[] {
   });
 }
 
-/** Serves a list of pods at revisions 1, 2 and so on. A watch gets the modifications after its revision. */
-async function serve(t: TestContext, listed: readonly Pod[], modified: readonly Pod[] = []): Promise<DriverFixture> {
+/** Serves a list of pods at revisions 1, 2 and so on. A watch gets the events after its revision. */
+async function serve(
+  t: TestContext,
+  listed: readonly Pod[],
+  modified: readonly Pod[] = [],
+  typeAt = (_revision: number) => "MODIFIED",
+): Promise<DriverFixture> {
   const fixture = await driverFixture(t, { qps: 1e6, burst: 1e6 });
   fixture.server.faults.push(({ path, query }, response) => {
     if (path !== "/api/v1/pods") return undefined;
@@ -131,8 +136,8 @@ async function serve(t: TestContext, listed: readonly Pod[], modified: readonly 
     const end = start + (query.has("watch") ? 20 : limit);
     const pods = [...listed, ...(query.has("watch") ? modified : [])].slice(start, end);
     const encoded = pods.map((pod, i) => encode(pod, start + i + 1));
-    const frames = encoded.map((pod) => {
-      const event = field(1, "MODIFIED") + field(2, field(1, envelope("Pod", pod)));
+    const frames = encoded.map((pod, i) => {
+      const event = field(1, typeAt(start + i + 1)) + field(2, field(1, envelope("Pod", pod)));
       return Buffer.from(event.length.toString(16).padStart(8, "0"), "hex").toString("latin1") + event;
     });
     const metadata = field(1, field(2, `${listed.length}`) + field(3, end < listed.length ? `${end}` : undefined));
@@ -221,6 +226,40 @@ test("a watch delivers every pod event that changes a decoded field", async (t) 
       assert.ok(delivered.has(i + 1), `event ${i + 1}`);
     latest.set(`${namespace}/${name}`, content);
   }
+});
+
+test("a watch delivers the items and keys that each pod converts to alone", async (t) => {
+  const pods = randomPods();
+  const types = pods.map(() => pick(["ADDED", "ADDED", "DELETED"]));
+  const expected = (await decodeAll(t, pods)).flatMap((pod, i) =>
+    plainItem(pod).map((item) =>
+      types[i] === "ADDED" ? item : { kind: item.kind, namespace: item.namespace, name: item.name },
+    ),
+  );
+  const { driver } = await serve(t, [], pods, (revision) => types[revision - 1] ?? "");
+  const events = await watch(driver, 0, pods.length, t.signal);
+  assert.deepEqual(
+    events.flatMap((event) => ("item" in event && event.item) || []),
+    expected,
+  );
+});
+
+test("a watch decodes no deleted or hidden pod, and no replica of a pod that still exists", async (t) => {
+  const replica: Pod = { ...ORDINARY, name: "web-b" };
+  const hidden: Pod[] = [
+    { ...replica, node: "" },
+    { ...replica, hostNetwork: 1 },
+  ];
+  const types = ["ADDED", "ADDED", "ADDED", "DELETED", "DELETED", "ADDED"];
+  const pods = [...hidden, replica, replica, ORDINARY, replica];
+  const { driver } = await serve(t, [ORDINARY], pods, (revision) => types[revision - 2] ?? "");
+  await listAll(driver, "WorkloadEndpoint");
+  const decode = t.mock.method(EncodedPod.prototype, "decode");
+  await watch(driver, 1, pods.length, t.signal);
+  assert.deepEqual(
+    decode.mock.calls.map((call) => (call.this as EncodedPod).revision),
+    ["7"],
+  );
 });
 
 test("events that change no decoded field become bookmarks, after a list and in later watches", async (t) => {

@@ -17,8 +17,8 @@ import { KubernetesWatch, type SourceWatch } from "./kubernetes-watch.ts";
 import { ListReader } from "./list-reader.ts";
 import { Pacer } from "../../common/pacer.ts";
 import { PROXY_IDLE_TIMEOUT_MS } from "../../common/proxy-idle-timeout.ts";
-import { PodDigests } from "./pod-digests.ts";
-import { listedObjectReader } from "./read-object.ts";
+import { PodReader } from "./pod-reader.ts";
+import { readObject } from "./read-object.ts";
 import { SkippedObjects } from "../../common/skipped-objects.ts";
 import { Semaphore } from "../../common/semaphore.ts";
 import {
@@ -60,8 +60,8 @@ export class KubernetesDriver implements DatastoreDriver {
   readonly #skipped: SkippedObjects;
   readonly #opaqueRevisions = new Map<DatastoreKind, Problem>();
   readonly #onProblems: () => void;
-  /** The digests that the last list or watch of all pods left, for a watch that continues at their revision. */
-  #pods: PodDigests | undefined;
+  /** The reader that the last list or watch of all pods left, for a watch that continues at its revision. */
+  #pods: PodReader | undefined;
 
   private constructor(transport: KubeTransport, config: KubernetesDatastoreConfig, context: DatastoreContext) {
     this.usePodCIDR = config.usePodCIDR ?? false;
@@ -144,9 +144,9 @@ export class KubernetesDriver implements DatastoreDriver {
       if (!signal.aborted) pacer.failed(error);
       throw error;
     }
-    let pods: PodDigests | undefined;
+    let pods: PodReader | undefined;
     if (kind === "WorkloadEndpoint" && name === undefined) {
-      pods = this.#pods?.revision === revision ? this.#pods : new PodDigests();
+      pods = this.#pods?.revision === revision ? this.#pods : new PodReader(this.#conversion);
       this.#pods = undefined;
     }
     const stream = new KubernetesWatch({
@@ -217,17 +217,15 @@ export class KubernetesDriver implements DatastoreDriver {
   async *#pages(request: ListRequest, selections: readonly Selection[]): AsyncGenerator<ListPage, void, undefined> {
     const { kind, name, signal } = request;
     const revisions: string[] = [];
-    const pods = kind === "WorkloadEndpoint" && name === undefined ? new PodDigests() : undefined;
+    const pods = kind === "WorkloadEndpoint" && name === undefined ? new PodReader(this.#conversion) : undefined;
     for (const [i, selection] of selections.entries()) {
       const { source } = selection;
-      const read = listedObjectReader(source, this.#conversion);
       this.#skipped.startList(source.plural);
       for await (const { objects, revision } of this.#reader.read(selection, signal)) {
         revisions[i] = revision;
         const items: Item[] = [];
         for (const object of objects) {
-          pods?.update(object);
-          const result = read(object);
+          const result = pods?.read(object, source) ?? readObject(object, source, this.#conversion);
           if (result.type === "malformed") this.#skipped.add(source.plural, source.kind, result.message);
           else if (result.type === "item" && (name === undefined || result.item.name === name)) items.push(result.item);
         }

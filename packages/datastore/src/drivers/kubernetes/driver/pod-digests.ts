@@ -12,8 +12,6 @@ const SLOTS = 2 ** 18;
  * therefore counts as changed, which only costs time.
  */
 export class PodDigests {
-  /** The revision up to which all pods have been recorded. The owner sets it before it hands the digests on. */
-  revision = "";
   #digests: Float64Array | undefined;
   /** A digest has only 52 bits. Without a secret, a tenant could find two sets of labels that share one. */
   readonly #secret = randomUUID();
@@ -22,8 +20,8 @@ export class PodDigests {
   update(pod: unknown): string | undefined {
     // A pod that comes as JSON has no digest, and may outdate one.
     if (!(pod instanceof EncodedPod)) return void (this.#digests = undefined);
-    const { namespace, name, own, template } = pod;
-    const slot = hashSuffix(hashSuffix(0, namespace, Infinity), name, Infinity) & (SLOTS - 1);
+    const { own, template } = pod;
+    const slot = slotOf(pod);
     const hex = own && template && hash("sha1", `${this.#secret}${own.length} ${own}${template}`);
     const digest = hex ? Number.parseInt(hex.slice(0, 13), 16) : Number.NaN;
     this.#digests ??= new Float64Array(SLOTS);
@@ -31,4 +29,13 @@ export class PodDigests {
     this.#digests[slot] = digest;
     return isUnchanged ? pod.revision : undefined;
   }
+
+  delete(pod: unknown): void {
+    if (!(pod instanceof EncodedPod)) this.#digests = undefined;
+    else if (this.#digests !== undefined) this.#digests[slotOf(pod)] = Number.NaN;
+  }
+}
+
+function slotOf({ namespace, name }: EncodedPod): number {
+  return hashSuffix(hashSuffix(0, namespace, Infinity), name, Infinity) & (SLOTS - 1);
 }
