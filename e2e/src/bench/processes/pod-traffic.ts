@@ -1,5 +1,5 @@
 /** Short TCP connections from the pods of the measured nodes to a pod of another node. */
-import { openSync } from "node:fs";
+import { openSync, writeFileSync } from "node:fs";
 import { must } from "@bulrush/base";
 import { podAddress } from "@bulrush/datastore/bench";
 import { waitFor } from "@bulrush/testkit";
@@ -8,6 +8,7 @@ import type { NetNamespace } from "../../harness/lab/namespace.ts";
 import { bindAny, listen, openSocket, setNetwork } from "../../harness/lab/posix.ts";
 import type { AttachedPod, LocalPods } from "./local-pods.ts";
 import { addressOf, connectOnce, podWrite } from "./packets.ts";
+import { CONNTRACK_SYSCTL } from "./side-by-side.ts";
 import type { Stack } from "./stack.ts";
 import { type BenchTestbed, paced } from "./testbed.ts";
 import { namespaceObjects, NODE_ADDRESSES } from "./workload.ts";
@@ -51,6 +52,9 @@ export class PodTraffic {
   /** Creates the server's pod, and waits until every local pod reaches it. The agents must be running. */
   async start(): Promise<void> {
     await this.#testbed.write([...namespaceObjects(SERVER.namespace), podWrite(SERVER, 1, SERVER_LABELS)]);
+    // Bulrush's subscription makes the kernel build conntrack events in every namespace, but a node with Calico has none.
+    const calico = this.#testbed.stacks.find(({ name }) => name === "calico");
+    calico?.host.run(() => writeFileSync(`${CONNTRACK_SYSCTL}_events`, "0"));
     this.#listen(1);
     const connections = this.#pods.running.map((client) => ({ client, port: 0 }));
     for (const stack of this.#testbed.stacks)
