@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { familyOf } from "@bulrush/ip";
+import { type Family, familyOf } from "@bulrush/ip";
 import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
 import { rule } from "../policy/render/layer.ts";
 import {
@@ -44,9 +44,15 @@ export class ReplyTable {
   readonly #table: DesiredTable;
   #addresses: ReadonlySet<string> = new Set();
   #unknownPods: UnknownPodInterfaces | undefined;
+  #hasBaseChain = false;
 
   constructor(table: DesiredTable) {
     this.#table = table;
+    // The chains and maps are in the kernel only while the base chain exists, which is the only reference to them.
+    for (const family of FAMILIES)
+      table.registerMap({ name: mapOf(family), key: addressKey(family), elements: new Map() });
+    table.registerChain("to-unknown-pods", () => ({ name: "to-unknown-pods", rules: COPIES }));
+    this.#registerDispatch();
   }
 
   /** Sets the pods' addresses. */
@@ -56,36 +62,39 @@ export class ReplyTable {
     this.#addresses = addresses;
     for (const text of changed) {
       const name = chainOf(text);
-      if (addresses.has(text)) this.#table.registerChain(name, () => ({ name, rules: COPIES }));
-      else this.#table.unregisterChain(name);
+      const map = mapOf(familyOf(text));
+      if (addresses.has(text)) {
+        this.#table.registerChain(name, () => ({ name, rules: COPIES }));
+        this.#table.setMapElement(map, text, { kind: "goto", chain: name });
+      } else {
+        this.#table.setMapElement(map, text, undefined);
+        this.#table.unregisterChain(name);
+      }
     }
-    this.#render();
+    this.#updateBaseChain();
   }
 
   /** Also copies the replies to other addresses on these interfaces, within one shared limit. `undefined` ends that. */
   setUnknownPods(interfaces: UnknownPodInterfaces | undefined): void {
     if (isDeepStrictEqual(interfaces, this.#unknownPods)) return;
     this.#unknownPods = interfaces;
-    this.#render();
+    this.#registerDispatch();
+    this.#updateBaseChain();
   }
 
-  #render(): void {
-    for (const family of FAMILIES) {
-      const own = [...this.#addresses].filter((text) => familyOf(text) === family);
-      const elements = new Map(own.map((text) => [text, { kind: "goto", chain: chainOf(text) } as const]));
-      this.#table.registerMap({ name: `pods-v${family}`, key: addressKey(family), elements });
-    }
-    const toPods = FAMILIES.map((family) =>
-      rule({ kind: "vmap", key: address("dst", family), map: `pods-v${family}` }),
-    );
+  #registerDispatch(): void {
+    const toPods = FAMILIES.map((family) => rule({ kind: "vmap", key: address("dst", family), map: mapOf(family) }));
     const { bridges = [], prefixes = [] } = this.#unknownPods ?? {};
     const interfaces = [...prefixes.map(outInterfaces), ...bridges.map((name) => equals(meta("oifname"), name))];
     const toUnknownPods = interfaces.map((match) => rule(match, goto("to-unknown-pods")));
-    this.#table.registerChain("to-unknown-pods", () => ({ name: "to-unknown-pods", rules: COPIES }));
     this.#table.registerChain("to-pods", () => ({ name: "to-pods", rules: [...toPods, ...toUnknownPods] }));
+  }
+
+  #updateBaseChain(): void {
     // An agent that starts without pods has no rules here. Keeping them would make its restart change the ruleset.
-    // The chains and maps above leave the kernel with the base chain, which is the only reference to them.
     const mayHavePods = this.#addresses.size > 0 || this.#unknownPods !== undefined;
+    if (mayHavePods === this.#hasBaseChain) return;
+    this.#hasBaseChain = mayHavePods;
     if (!mayHavePods) return this.#table.unregisterBaseChain("replies");
     // The hook follows policy and the reversal of DNAT. The replies of NodeLocal DNSCache are untracked.
     this.#table.registerBaseChain({
@@ -96,6 +105,10 @@ export class ReplyTable {
       ),
     });
   }
+}
+
+function mapOf(family: Family): string {
+  return `pods-v${family}`;
 }
 
 function chainOf(text: string): string {
