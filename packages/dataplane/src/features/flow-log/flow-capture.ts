@@ -326,7 +326,8 @@ export class FlowCapture {
       this.#lastMs.dump = nowMs;
       this.#hasLostEvents = false;
       this.#dumpIntervalMs = Math.min(2 * this.#dumpIntervalMs, 2 * BUCKET_MS);
-      this.judge.invalidate();
+      // Routes can change without a policy revision. The dumps after a start follow too closely to look them up again.
+      if (isUrgent) this.judge.invalidate();
       return true;
     }
     if (this.#dumpedInWindow >= DUMP_FLOWS || !this.judge.hasTime("answered", 0.25)) return false;
