@@ -10,7 +10,23 @@ import type { FromWorker, RelayedEvent, ToWorker } from "./protocol.ts";
 
 const port = must(parentPort, "the parent of the worker");
 const options = workerData as DataplaneWorkerOptions;
-const post = (message: FromWorker): void => port.postMessage(message);
+const outbox: FromWorker[] = [];
+
+function flush(): void {
+  if (outbox.length > 0) port.postMessage(outbox.splice(0));
+}
+
+function post(message: FromWorker): void {
+  outbox.push(message);
+  flush();
+}
+
+/** Posts a message together with the others that end the same pass, because each post wakes the main thread. */
+function postSoon(message: FromWorker): void {
+  if (outbox.length === 0) process.nextTick(flush);
+  outbox.push(message);
+}
+
 const relay = (name: RelayedEvent, ...args: unknown[]): void => post({ kind: "event", name, args });
 
 const kernel = openHostKernel();
@@ -21,10 +37,10 @@ const dataplane = createDataplane({
   clock: systemClock({ keepAlive: true }),
   random: options.seed === undefined ? Math.random : seededRandom(options.seed),
   events: {
-    onStatus: (status) => relay("onStatus", status),
-    onApplied: (sequence) => post({ kind: "applied", sequence }),
+    onStatus: (status) => postSoon({ kind: "event", name: "onStatus", args: [status] }),
+    onApplied: (sequence) => postSoon({ kind: "applied", sequence }),
     onMessage: (message) => {
-      relay("onMessage", message);
+      postSoon({ kind: "event", name: "onMessage", args: [message] });
       if (message.msg !== "DataplaneInSync") return;
       // Free the garbage from startup now. An idle worker allocates too little to trigger a collection. The options
       // change first, or the next read-back would grow the young generation again, which then never shrinks.
@@ -43,7 +59,7 @@ const dataplane = createDataplane({
 
 async function call({ args, method, requestId }: ToWorker): Promise<void> {
   const result: unknown = await Reflect.apply(must(dataplane[method], method), dataplane, args);
-  if (requestId !== undefined) post({ kind: "result", requestId, result });
+  if (requestId !== undefined) postSoon({ kind: "result", requestId, result });
   if (method !== "stop") return;
   kernel.close();
   post({ kind: "stopped" });

@@ -12,7 +12,7 @@ export interface ToWorker {
 /** The events that the main thread passes on unchanged. */
 export type RelayedEvent = "onStatus" | "onMessage" | "onFlows" | "onLog";
 
-/** Messages from the worker to the main thread, in event order. */
+/** Messages from the worker to the main thread, in event order. Each post is a list of them. */
 export type FromWorker =
   | { readonly kind: "started" }
   | { readonly kind: "stopped" }

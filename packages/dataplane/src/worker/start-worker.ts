@@ -53,11 +53,13 @@ class WorkerHandle implements InspectableDataplane {
     this.#worker = worker;
     this.#events = events;
     let started = false;
-    worker.on("message", (message: FromWorker) => {
-      if (message.kind === "started") {
-        started = true;
-        onStarted();
-      } else this.#onMessage(message);
+    worker.on("message", (messages: readonly FromWorker[]) => {
+      for (const message of messages) {
+        if (message.kind === "started") {
+          started = true;
+          onStarted();
+        } else this.#onMessage(message);
+      }
     });
     worker.on("error", (cause) => {
       const error = workerError(messageOf(cause), cause);
