@@ -177,10 +177,12 @@ interface HostView {
 
 /** Returns a view that asks the kernel as little as it can to resolve a number of results. */
 function viewHost(kernel: ReturnType<ResultCacheOptions["kernel"]>, results: number): HostView {
-  const links = results > MAX_SINGLE_LOOKUPS ? kernel.links() : undefined;
+  const listed = results > MAX_SINGLE_LOOKUPS ? kernel.links() : undefined;
+  const links = new Map<number | string, Link>();
+  for (const link of listed ?? []) links.set(link.index, link).set(link.name, link);
   let routes: ReturnType<typeof hostRoutes> | undefined;
   return {
-    link: (key) => (links ? links.find(({ index, name }) => index === key || name === key) : kernel.link(key)),
+    link: (key) => (listed ? links.get(key) : kernel.link(key)),
     hostRoutes: () => (routes ??= hostRoutes(kernel.routes())),
   };
 }
