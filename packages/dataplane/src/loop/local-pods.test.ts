@@ -125,16 +125,16 @@ for (const plugin of ["ptp", "calico"] as const)
       assert.deepEqual(work, { fullApplies: 4, walks: 1, routeListings: 0 });
     });
 
-    it("shares a walk with the pods of the next 5 s of a rollout", async (t) => {
+    it("shares a walk with the pods of the next 10 s of a rollout", async (t) => {
       await startNode();
       const { walks } = await countWork(t, async () => {
         for (let pod = 1; pod <= PODS; pod++) {
           await stopPod(pod);
           await startPod(PODS + pod);
         }
-        await host.advance(5000);
+        await host.advance(10_000);
       });
-      assert.equal(walks, 2 + Math.ceil(PODS / 5));
+      assert.equal(walks, 2 + Math.ceil(PODS / 10));
       const released = Array.from({ length: PODS }, (_, i) => addressOf(i + 1));
       assert.ok(new Set(host.flows.deleted).isSupersetOf(new Set(released)));
     });

@@ -53,8 +53,9 @@ function diagnose(
   const port = workload.otherVeths?.names.find(isPort);
   if (port !== undefined)
     return { cause: `its second veth ${port} is a switch port`, remedy: "Attach that veth by a route, as ptp does" };
-  const discovered = binding.state === "bound" ? allAddressesOf(workload) : (workload.otherVeths?.addresses ?? []);
-  if (!config.ipv6Support && discovered.some((address) => address.includes(":")))
+  const discovered = (): readonly string[] =>
+    binding.state === "bound" ? allAddressesOf(workload) : (workload.otherVeths?.addresses ?? []);
+  if (!config.ipv6Support && discovered().some((address) => address.includes(":")))
     return { cause: "it has an IPv6 address and IPv6 support is off", remedy: "Set FELIX_IPV6SUPPORT=true" };
   switch (binding.state) {
     case "named":

@@ -89,7 +89,7 @@ export class DropWatch implements Reconciler {
     const packets = this.#hasApplied ? 0 : Number.NaN;
     for (const [table, unused] of this.#unused)
       for (const chain of table.shouldExist ? unused : []) {
-        if (!table.isLiveChain(chain.name)) continue;
+        if (!table.isAppliedChain(chain.name)) continue;
         unused.delete(chain);
         this.#chains.push({ table, chain, packets });
       }

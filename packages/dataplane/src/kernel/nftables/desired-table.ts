@@ -75,8 +75,8 @@ export class DesiredTable {
   readonly #roots = new Set<ObjectKey>();
   readonly #referenceCounts = new Map<ObjectKey, number>();
   readonly #rendered = new Map<ObjectKey, Rendered>();
-  /** Totals over `#rendered`. */
-  readonly #counts = { chains: 0, rules: 0 };
+  /** Totals over `#rendered` and the live sets. */
+  readonly #counts = { chains: 0, rules: 0, sets: 0 };
   readonly #stale = new Set<ObjectKey>();
   readonly #dirty = new Set<ObjectKey>();
   readonly #appliedChains = new Map<string, ChainState>();
@@ -364,7 +364,7 @@ export class DesiredTable {
 
   /** Counts the chains, rules and sets that are reachable from a base chain. */
   counts(): { readonly chains: number; readonly rules: number; readonly sets: number } {
-    return { ...this.#counts, sets: [...this.liveSets()].length };
+    return { ...this.#counts };
   }
 
   #count(rendered: Rendered | undefined, sign: 1 | -1): void {
@@ -379,6 +379,7 @@ export class DesiredTable {
 
   #retain(key: ObjectKey): void {
     if (addCount(this.#referenceCounts, key, 1) > 1) return;
+    if (key.startsWith("set ")) this.#counts.sets++;
     if (key.startsWith("chain ")) this.#stale.add(key);
     else this.#dirty.add(key);
     for (const target of this.#mapTargets(key)) this.#retain(target);
@@ -393,7 +394,7 @@ export class DesiredTable {
 
   #release(key: ObjectKey): void {
     if (addCount(this.#referenceCounts, key, -1) > 0) return;
-    this.#referenceCounts.delete(key);
+    if (key.startsWith("set ")) this.#counts.sets--;
     this.#failures.delete(key);
     if (this.#constantSets.delete(key)) this.#sets.delete(key);
     this.#dirty.add(key);

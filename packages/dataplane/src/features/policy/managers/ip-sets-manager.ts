@@ -62,7 +62,7 @@ export class IpSetsManager implements Manager {
         this.replace(message.id, message.type, message.members, { canShard: true });
         return;
       case "IPSetDeltaUpdate":
-        this.#applyDelta(message.id, message.added_members, message.removed_members);
+        this.applyDelta(message.id, message.added_members, message.removed_members);
         return;
       case "IPSetRemove":
         this.remove(message.id);
@@ -181,7 +181,8 @@ export class IpSetsManager implements Manager {
     return out;
   }
 
-  #applyDelta(id: string, added: readonly string[], removed: readonly string[]): void {
+  /** Adds and removes members. Does nothing if the set does not exist. */
+  applyDelta(id: string, added: readonly string[], removed: readonly string[]): void {
     const set = this.#sets.get(id);
     if (set === undefined) return;
     const additions = this.#resolve(id, set, added);
