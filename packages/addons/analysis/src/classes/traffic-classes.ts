@@ -5,8 +5,8 @@ import type { DataplaneRule, DisplayFields, OnEachSide, PortRange, RuleProtocol 
 import { protocolNumber } from "@bulrush/verdict";
 import { ALL_VALUES, splitRanges, type Traffic } from "./traffic-set.ts";
 
-/** Maximum number of distinct destination port ranges to evaluate per protocol. */
-const MAX_PORT_CLASSES = 500;
+/** Destination port classes evaluated per protocol. With more, the result is marked incomplete. */
+const MAX_PORT_CLASSES = 5000;
 /** Source port classes evaluated per protocol. With more, the result is marked incomplete. */
 const MAX_SOURCE_PORT_CLASSES = 8;
 
@@ -69,37 +69,33 @@ export class TrafficClassifier {
     const rules = all.filter(
       (rule) => rule.protocol === undefined || numberOf(rule.protocol) === protocolNumber(protocol),
     );
-    const sourceRanges = this.#splitPorts(rules, protocol, "source");
-    const destinationRanges = this.#splitPorts(rules, protocol, "destination", destinations);
-    const hasSourcePorts = sourceRanges.length > 1;
-    return destinationRanges.flatMap((ports) =>
-      sourceRanges.map((source) => ({ protocol, ports: [ports], ...(hasSourcePorts && { sourcePorts: [source] }) })),
+    const sources = this.#splitPorts(rules, protocol, "source");
+    const hasSourcePorts = sources.length > 1;
+    return this.#splitPorts(rules, protocol, "destination", destinations).flatMap((ports) =>
+      sources.map((sourcePorts) => ({ protocol, ports, ...(hasSourcePorts && { sourcePorts }) })),
     );
   }
 
-  /** Splits one side's ports into the ranges that `rules` distinguish. `addresses` limits whose named ports count. */
+  /** Splits one side's ports into the classes that `rules` distinguish. `addresses` limits whose named ports count. */
   #splitPorts(
     rules: readonly DataplaneRule[],
     protocol: string,
     side: keyof typeof SET_FIELDS,
     addresses?: readonly Address[],
-  ): readonly PortRange[] {
+  ): readonly (readonly PortRange[])[] {
     const prefix = side === "source" ? "src" : "dst";
-    const numericPorts = rules.flatMap((rule) => [
-      ...(rule[`${prefix}_ports`] ?? []),
-      ...(rule[`not_${prefix}_ports`] ?? []),
-    ]);
+    const lists = rules.flatMap((rule) => [rule[`${prefix}_ports`] ?? [], rule[`not_${prefix}_ports`] ?? []]);
     const isRelevant = ({ network }: PortMember): boolean =>
       !addresses || !network || addresses.some((address) => containsAddress(network, address));
     const setIds = new Set(rules.flatMap((rule) => SET_FIELDS[side].flatMap((field) => rule[field] ?? [])));
     const members = [...setIds].flatMap((id) => this.#membersOf(id, protocol).filter(isRelevant));
     const memberPorts = [...new Set(members.map(({ port }) => port))];
-    const ranges = splitRanges(ALL_VALUES.ports, [...numericPorts, ...memberPorts.map(single)]);
+    const classes = groupPorts([...lists, ...memberPorts.map((port) => [single(port)])]);
 
     const limit = side === "source" ? MAX_SOURCE_PORT_CLASSES : MAX_PORT_CLASSES;
-    if (ranges.length > limit)
-      this.incomplete.add(`${protocol}: ${limit} of ${ranges.length} ${side} port classes were evaluated`);
-    return ranges.slice(0, limit);
+    if (classes.length > limit)
+      this.incomplete.add(`${protocol}: ${limit} of ${classes.length} ${side} port classes were evaluated`);
+    return classes.slice(0, limit);
   }
 
   #membersOf(id: string, protocol: string): readonly PortMember[] {
@@ -115,6 +111,21 @@ export class TrafficClassifier {
       return members;
     });
   }
+}
+
+/** Partitions all ports by the lists that contain them. A rule cannot tell the ports of one list apart. */
+function groupPorts(lists: readonly (readonly PortRange[])[]): PortRange[][] {
+  const distinct = [...new Map(lists.map((list) => [JSON.stringify(list), list])).values()];
+  const ranges = splitRanges(ALL_VALUES.ports, distinct.flat());
+  const positions = new Map(ranges.map(({ first }, position) => [first, position]));
+  const containing = ranges.map((): number[] => []);
+  for (const [index, list] of distinct.entries())
+    for (const { first, last } of list) {
+      // A list may start at port 0, which no range has.
+      const start = positions.get(first) ?? 0;
+      for (let i = start; (ranges[i]?.last ?? Infinity) <= last; i++) containing[i]?.push(index);
+    }
+  return [...Map.groupBy(ranges, (_, i) => containing[i]?.join()).values()];
 }
 
 function icmpClasses(rules: readonly DataplaneRule[]): readonly Traffic[] {

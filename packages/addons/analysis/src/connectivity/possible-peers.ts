@@ -31,7 +31,7 @@ export function withPossiblePeers(known: Connectivity, input: Input, options: Co
   const names = new Names(cluster);
   const peers = new Map(known.peers.map((peer) => [peer.id, peer]));
   const rows = new Map<string, { from: string; to: string; traffic: Traffic[]; family: Family }>();
-  const incomplete = [...known.incomplete];
+  const incomplete = new Set(known.incomplete);
 
   const listedAs = ({ members, ends }: Party, direction: Direction): Peer[] => {
     const [own, other] = direction === "egress" ? [options.from, options.to] : [options.to, options.from];
@@ -73,12 +73,13 @@ export function withPossiblePeers(known: Connectivity, input: Input, options: Co
       }
   } catch (error) {
     if (!(error instanceof LimitReached)) throw error;
-    incomplete.push(`the limit of ${maxSteps} steps was reached in the search for pods outside the input`);
+    incomplete.add(`the limit of ${maxSteps} steps was reached in the search for pods outside the input`);
   }
+  for (const reason of parties.search.classifier.incomplete) incomplete.add(reason);
   const added = [...rows.values()].map(({ traffic, family, ...ends }) => ({
     ...ends,
     traffic: unionOf(traffic),
     ipVersions: [family],
   }));
-  return { peers: [...peers.values()], connections: [...known.connections, ...added], incomplete };
+  return { peers: [...peers.values()], connections: [...known.connections, ...added], incomplete: [...incomplete] };
 }

@@ -26,6 +26,7 @@ import {
   sourceToRemotePod,
 } from "@bulrush/verdict";
 import { Distinctions } from "../peers/distinctions.ts";
+import { mayMatchEnd } from "../peers/possible-matches.ts";
 import type { ConnectivityMember } from "./members.ts";
 
 /** A class of endpoints or external addresses, or a domain name, in one IP version. */
@@ -127,7 +128,11 @@ export class Reachability {
     return getOrInsert(side.allowed, peerKey(side, peer), () => {
       const [source, destination] = direction === "egress" ? [party, peer] : [peer, party];
       const isAllowed = (context: MatchContext) => evaluateWorkload(context, workload, direction).verdict === "allow";
-      return this.#select(side.rules, source, destination, isAllowed);
+      // The ports of the rules for other peers make no difference. A domain name has no address to tell by.
+      const references =
+        peer.domain === undefined ? new Set(peer.memberships.map(({ reference }) => reference)) : undefined;
+      const rules = side.rules.filter((rule) => mayMatchEnd(rule, direction === "egress" ? "dst" : "src", references));
+      return this.#select(rules, source, destination, isAllowed);
     });
   }
 

@@ -1,11 +1,11 @@
 /** Splits the unknown labels of a flow's ends into cases, within each of which the same rules decide the flow. */
-import { policyIdText } from "@bulrush/calc";
-import type { Direction } from "@bulrush/model";
 import type { DataplaneRule } from "@bulrush/proto";
-import { matchRule, type Packet, ruleListOf } from "@bulrush/verdict";
-import { and, type Condition, not, or } from "./conditions.ts";
-import type { Chain } from "./ends.ts";
+import { matchRule, type Packet } from "@bulrush/verdict";
+import { and, type Condition, holds, keyOf, not, or, type VariableValues } from "./conditions.ts";
 import type { OpenState } from "./open-state.ts";
+import { mayMatchTraffic } from "./possible-matches.ts";
+import type { Stage } from "./sides.ts";
+import { mayHold, type Spend } from "./solutions.ts";
 
 /** A condition under which a tier or profile stops at a rule. If `isFinal`, the rest of the chain does not matter. */
 interface Branch {
@@ -22,8 +22,7 @@ export type Membership = (setId: string, address: Packet["source"]) => Condition
 /** Returns the branches of a chain for one packet. */
 export function branchesOf(
   { state }: OpenState,
-  { tiers, profiles, selects = () => true }: Chain,
-  direction: Direction,
+  stages: readonly Stage[],
   packet: Packet,
   membership: Membership,
 ): Branches {
@@ -44,29 +43,36 @@ export function branchesOf(
     );
     return yes === no ? yes : or(and(question, yes), and(not(question), no));
   };
-  const list = ruleListOf(direction);
-  const ofRules = (rules: readonly DataplaneRule[] = [], isSelected: Condition = true): Branch[] =>
-    rules
-      .filter(({ action }) => action !== "log" && isSelected !== false)
-      .map((rule) => ({ condition: and(isSelected, matches(rule)), isFinal: rule.action !== "pass" }));
-  return [
-    ...tiers.map((tier) => {
-      const ids = tier[`${direction}_policies`];
-      const rules = ids.flatMap((id) => ofRules(state.policies.get(policyIdText(id))?.policy[list], selects(id)));
-      return [...rules, { condition: or(...ids.map(selects)), isFinal: false }];
-    }),
-    ...profiles.map((name) => ofRules(state.profiles.get(name)?.[list])),
-  ];
+  return stages.map(({ lists, end }) => {
+    const branches: Branch[] = [];
+    for (const { selects, rules } of lists)
+      for (const rule of rules) {
+        const condition = rule.action !== "log" && mayMatchTraffic(rule, packet) && and(selects, matches(rule));
+        if (condition !== false) branches.push({ condition, isFinal: rule.action !== "pass" });
+      }
+    return [...branches, { condition: end, isFinal: false }];
+  });
 }
+
+/** Finds labels as `solutions` does. */
+type Solver = (conditions: readonly Condition[], wanted?: Condition) => IteratorObject<VariableValues>;
 
 /** The conditions that define the current case of a depth-first search. */
 export class Cases {
   readonly conditions: Condition[] = [];
+  /** The values that `conditions` give, by the key of each condition without its negation. */
   readonly #values = new Map<string, boolean>();
-  readonly #isSatisfiable: (conditions: readonly Condition[]) => boolean;
+  readonly #solve: Solver;
+  readonly #spend: Spend;
+  readonly #wanted: Condition;
+  /** Invariant: satisfies `conditions`. */
+  #example: VariableValues = new Map();
 
-  constructor(isSatisfiable: (conditions: readonly Condition[]) => boolean) {
-    this.#isSatisfiable = isSatisfiable;
+  /** @param wanted Cases that contradict it may be left out. It is no part of `conditions`, which describe a whole case. */
+  constructor(solve: Solver, spend: Spend, wanted: Condition) {
+    this.#spend = spend;
+    this.#solve = solve;
+    this.#wanted = wanted;
   }
 
   /**
@@ -74,7 +80,7 @@ export class Cases {
    * rule matches come first. Stops and returns true as soon as `visit` does.
    */
   split(chains: readonly Branches[], visit: () => boolean, chain = 0, tier = 0): boolean {
-    if (chain === chains.length) return visit();
+    if (chain === chains.length) return this.#isWanted(this.conditions) && visit();
     const branches = chains[chain]?.[tier];
     if (branches === undefined) return this.split(chains, visit, chain + 1);
     const after = (branch?: Branch): boolean =>
@@ -83,36 +89,59 @@ export class Cases {
     const certain = branches.find((branch) => {
       const value = this.#valueOf(branch.condition);
       if (value !== undefined) return value;
-      if (!this.#push(not(branch.condition))) return true;
+      const exclusion = not(branch.condition);
+      if (!this.#isSatisfiable(exclusion)) return true;
+      this.#push(exclusion);
       skipped.push(branch);
       return false;
     });
     let isDone = after(certain);
     for (const branch of skipped.reverse()) {
       this.#pop();
-      if (isDone || !this.#push(branch.condition)) continue;
+      // The cost of the first test does not grow with the number of branches.
+      if (isDone || !this.#isWanted([branch.condition]) || !this.#isSatisfiable(branch.condition, this.#wanted))
+        continue;
+      this.#push(branch.condition);
       isDone = after(branch);
       this.#pop();
     }
     return isDone;
   }
 
-  #valueOf(condition: Condition): boolean | undefined {
-    return typeof condition === "boolean" ? condition : this.#values.get(condition.key);
+  #isWanted(conditions: readonly Condition[]): boolean {
+    return this.#wanted === true || mayHold([...conditions, this.#wanted], this.#spend);
   }
 
-  /** Adds a condition and returns true, unless it contradicts the others. */
-  #push(condition: Condition): boolean {
+  /** Returns whether a condition can hold together with `conditions`. If so, `#example` then satisfies it too. */
+  #isSatisfiable(condition: Condition, wanted?: Condition): boolean {
+    if (holds(condition, this.#example)) return true;
+    const example = this.#solve([...this.conditions, condition], wanted).find(() => true);
+    this.#example = example ?? this.#example;
+    return example !== undefined;
+  }
+
+  #valueOf(condition: Condition): boolean | undefined {
+    if (typeof condition === "boolean") return condition;
+    const [key, isPositive] = literalOf(condition);
+    const value = this.#values.get(key);
+    return value === undefined ? undefined : value === isPositive;
+  }
+
+  /** Adds a condition that `#example` satisfies. */
+  #push(condition: Condition): void {
     this.conditions.push(condition);
-    for (const [each, value] of [[condition, true] as const, [not(condition), false] as const])
-      if (typeof each !== "boolean") this.#values.set(each.key, value);
-    if (this.#isSatisfiable(this.conditions)) return true;
-    this.#pop();
-    return false;
+    this.#values.set(...literalOf(condition));
   }
 
   #pop(): void {
-    const condition = this.conditions.pop() ?? true;
-    for (const each of [condition, not(condition)]) if (typeof each !== "boolean") this.#values.delete(each.key);
+    const [key] = literalOf(this.conditions.pop() ?? true);
+    this.#values.delete(key);
   }
+}
+
+/** Returns the key of a condition without its negation, and whether it has none. */
+function literalOf(condition: Condition): [key: string, isPositive: boolean] {
+  return typeof condition !== "boolean" && "not" in condition
+    ? [keyOf(condition.not), false]
+    : [keyOf(condition), true];
 }

@@ -6,10 +6,10 @@ import type { DataplaneRule } from "@bulrush/proto";
 import { builtInMatches } from "@bulrush/verdict";
 import { AddressMemberships } from "../classes/address-memberships.ts";
 import { classifyExternal, type ExternalClass } from "../classes/external-addresses.ts";
-import { allRules } from "../classes/policy-chain.ts";
-import type { Distinctions } from "./distinctions.ts";
+import { allRules, netsOf } from "../classes/policy-chain.ts";
+import { type Distinctions, setsOf } from "./distinctions.ts";
 import { ANY_NODE, OpenState, scopedSettings } from "./open-state.ts";
-import { Possible, type PossibleSpec, type PeerContext } from "./possible.ts";
+import { changedKeys, Possible, type PossibleSpec, type PeerContext } from "./possible.ts";
 
 /** One cluster state to analyze. It may be only a part of the cluster. */
 export interface Input {
@@ -44,6 +44,8 @@ export class AnalyzedCluster implements PeerContext {
   readonly memberships: AddressMemberships;
   readonly external: readonly ExternalClass[];
   readonly #networks = new Map<string, readonly ExternalClass[]>();
+  /** The IP sets and CIDRs that contain an address of `external`. */
+  readonly #externalReferences: ReadonlySet<string>;
   #possibles = 0;
 
   constructor(inputs: readonly Input[]) {
@@ -69,6 +71,10 @@ export class AnalyzedCluster implements PeerContext {
     this.changed = {
       namespaces: [...new Set(changed.map(({ namespace }) => namespace))].sort(),
       accounts: [...new Set(changed.flatMap(({ serviceAccount }) => serviceAccount ?? []))].sort(),
+      labels: [...changedKeys(states.map(({ profileLabels }) => profileLabels))].flatMap((name) => [
+        ...changedKeys(states.map(({ profileLabels }) => profileLabels.get(name))),
+      ]),
+      services: changedKeys(states.map(({ services }) => services)),
     };
     const policies = states.flatMap(({ state }) => [...state.policies.values()].map(({ id }) => id.namespace));
     this.namespaces = [...new Set([...policies, ...this.changed.namespaces])].filter((name) => name !== "").sort();
@@ -79,6 +85,13 @@ export class AnalyzedCluster implements PeerContext {
     const dataplanes = states.map(({ state }) => state);
     this.memberships = new AddressMemberships(dataplanes, this.rules);
     this.external = classifyExternal(dataplanes, this.memberships);
+    const ofExternal = this.external.flatMap(({ address }) => this.memberships.of(address));
+    this.#externalReferences = new Set(ofExternal.map(({ reference }) => reference));
+  }
+
+  /** Returns whether a rule has a CIDR or an IP set that contains an address of no endpoint. */
+  listsNetworks(rule: DataplaneRule): boolean {
+    return [...netsOf(rule), ...setsOf(rule)].some((reference) => this.#externalReferences.has(reference));
   }
 
   possible(spec: PossibleSpec): Possible {
@@ -108,7 +121,7 @@ export class AnalyzedCluster implements PeerContext {
         .flatMap((name) => this.states.flatMap(({ services }) => services.get(name)?.spec?.ports ?? []))
         .map(({ port, targetPort }) => targetPort || port),
     ].flatMap((port) => (typeof port === "number" ? { first: port, last: port } : []));
-    return ports.length === 0 ? [] : [{ action: "allow", ip_version: "ANY", rule_id: "", dst_ports: ports }];
+    return ports.map((port) => ({ action: "allow", ip_version: "ANY", rule_id: "", dst_ports: [port] }));
   }
 }
 

@@ -13,6 +13,21 @@ type Rule = Exhaustive<
   | DisplayFields
 >;
 
+/** Returns the IP sets that a rule uses for either end. */
+export function setsOf(rule: Rule): string[] {
+  return [...setsAt(rule, "src"), ...setsAt(rule, "dst")];
+}
+
+function setsAt(rule: Rule, role: Role): string[] {
+  return [
+    ...(rule[`${role}_ip_set_ids`] ?? []),
+    ...(rule[`not_${role}_ip_set_ids`] ?? []),
+    ...(rule[`${role}_named_port_ip_set_ids`] ?? []),
+    ...(rule[`not_${role}_named_port_ip_set_ids`] ?? []),
+    ...((role === "dst" && rule.dst_ip_port_set_ids) || []),
+  ];
+}
+
 /** The IP sets and networks by which rules distinguish source or destination addresses. */
 export class Distinctions {
   /** Equal for rules that make the same distinctions. */
@@ -22,13 +37,7 @@ export class Distinctions {
   readonly #lists = new Map<string, number[]>();
 
   constructor(rules: readonly Rule[], role: Role) {
-    const sets = rules.flatMap((rule) => [
-      ...(rule[`${role}_ip_set_ids`] ?? []),
-      ...(rule[`not_${role}_ip_set_ids`] ?? []),
-      ...(rule[`${role}_named_port_ip_set_ids`] ?? []),
-      ...(rule[`not_${role}_named_port_ip_set_ids`] ?? []),
-      ...((role === "dst" && rule.dst_ip_port_set_ids) || []),
-    ]);
+    const sets = rules.flatMap((rule) => setsAt(rule, role));
     this.sets = new Set(sets.sort());
     const netFields = rules.flatMap((rule) => [rule[`${role}_net`], rule[`not_${role}_net`]]);
     // Joining makes equal lists equal strings, of which the set keeps one.

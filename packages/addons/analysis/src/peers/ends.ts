@@ -1,13 +1,14 @@
 /** The sources and destinations of flows, in the form in which a search evaluates them in several states. */
-import { must } from "@bulrush/base";
+import { getOrInsert, must } from "@bulrush/base";
 import type { StateWorkload } from "@bulrush/calc";
 import { parseProfileName } from "@bulrush/convert";
-import type { Address } from "@bulrush/ip";
+import { type Address, parseAddress } from "@bulrush/ip";
 import type { PolicyID, TierInfo } from "@bulrush/proto";
-import { type Flow, type FlowEnd, type ResolvedEnd } from "@bulrush/verdict";
+import { endAddresses, type Flow, type FlowEnd, isNodeAddress, type ResolvedEnd } from "@bulrush/verdict";
 import { HOST_STAGES, hostChains, type EndpointPolicies } from "../classes/policy-chain.ts";
 import type { Traffic } from "../classes/traffic-set.ts";
 import { type VariableValues, type Condition, holds, WILDCARD } from "./conditions.ts";
+import type { Role } from "./distinctions.ts";
 import { filterTiers, type OpenState } from "./open-state.ts";
 import type { Possible } from "./possible.ts";
 
@@ -83,7 +84,9 @@ export function possibleEnd(states: readonly OpenState[], possible: Possible, no
     if (node === undefined || kind === "network set") return unprotected(open, []);
     if (kind === "node")
       return { addresses: [], node, hosts: [], isHost: true, resolve: (_, end) => asHost(node, end) };
-    const selects = (id: PolicyID): Condition => possible.matches(index, open.selectorOf(id));
+    const conditions = new Map<PolicyID, Condition>();
+    const selects = (id: PolicyID): Condition =>
+      getOrInsert(conditions, id, () => possible.matches(index, open.selectorOf(id)));
     const own = { tiers: open.tiersIn(namespace), profiles: [profile ?? open.profileOf(namespace)], selects };
     return {
       addresses: [],
@@ -130,6 +133,24 @@ export function possibleHostEnd(states: readonly OpenState[], node: string, host
 /** Returns the version of an end in a state in which it exists. */
 export function versionOf({ versions }: End): Version {
   return must(versions.findLast(Boolean), "version");
+}
+
+/**
+ * Returns every address at which a rule on the way may see an end that has `addresses`, in a flow without a Service.
+ * Returns undefined for a host, which chooses among many.
+ */
+export function visibleAddresses(
+  { state, explainer }: OpenState,
+  { isHost, node }: Version,
+  addresses: readonly Address[],
+  role: Role,
+): readonly Address[] | undefined {
+  if (isHost || addresses.some((address) => isNodeAddress(state, address))) return undefined;
+  if (role === "dst" || node === undefined) return addresses;
+  // The source's node may masquerade it.
+  const ofNode = endAddresses(state, { host: { name: node }, workload: undefined, address: undefined });
+  const configured = parseAddress(explainer.settingsOf(node).NATOutgoingAddress ?? "");
+  return [...addresses, ofNode[4], ofNode[6], configured].filter((address) => address !== undefined);
 }
 
 function asHost(name: string, assumed: Pick<ResolvedEnd, "address" | "isMember">): FlowEnd {

@@ -1,13 +1,12 @@
-import { getOrInsert, must } from "@bulrush/base";
-import { type Address, type Family, parseAddress } from "@bulrush/ip";
-import { allNodeAddresses, type Direction, matchesDomain, NAMESPACE_LABEL } from "@bulrush/model";
-import { isNodeAddress } from "@bulrush/verdict";
-import type { AddressMembership } from "../classes/address-memberships.ts";
+import { must } from "@bulrush/base";
+import type { Family } from "@bulrush/ip";
+import { type Direction, matchesDomain, NAMESPACE_LABEL } from "@bulrush/model";
 import type { AnalyzedCluster } from "./cluster.ts";
 import { WILDCARD } from "./conditions.ts";
 import { Distinctions } from "./distinctions.ts";
 import { type End, unprotected, versionOf } from "./ends.ts";
 import { domainParty, type KnownParties, pairsOf, type Party } from "./parties.ts";
+import { type KnownPeer, knownPeersOf, PeerKinds } from "./peer-kinds.ts";
 import type { PossibleParties } from "./possible-parties.ts";
 import type { Difference, Search } from "./search.ts";
 
@@ -20,21 +19,12 @@ export const MAX_ALTERNATIVES = 20;
 /** Receives each difference with its parties. It may receive one difference more than once. */
 export type DifferenceListener = (found: Difference, source: Party, destination: Party) => void;
 
-/** A known workload, address or host, with one of its addresses in each state and the memberships of that address. */
-interface KnownPeer {
-  readonly party: Party;
-  readonly addresses: readonly (readonly Address[])[];
-  readonly memberships: readonly (readonly AddressMembership[])[];
-  /** Built-in rules treat the address of a node unlike others. */
-  readonly isNode: boolean;
-}
-
 /**
  * Finds the differences of one IP version without visiting every pair of parties.
  *
  * A flow needs the consent of both ends, so its verdict can differ only if that of one end does. Each end is therefore
  * evaluated first against peers without policies, one for each kind that its rules distinguish. Only the kinds for which
- * the result differs are evaluated with their real members. Nothing is skipped because of what did or did not change.
+ * the result differs are evaluated with their real members.
  */
 export class Explorer {
   readonly #cluster: AnalyzedCluster;
@@ -43,10 +33,7 @@ export class Explorer {
   readonly #family: Family;
   readonly #report: DifferenceListener;
   readonly #known: KnownParties;
-  #peers: readonly KnownPeer[] | undefined;
-  /** The peers that each IP set or CIDR contains. */
-  readonly #members = new Map<string, KnownPeer[]>();
-  readonly #kinds = new Map<string, readonly Iterable<KnownPeer>[]>();
+  #peers: { readonly all: PeerKinds; readonly changed: PeerKinds } | undefined;
 
   constructor(
     parts: { cluster: AnalyzedCluster; search: Search; known: KnownParties; possible: PossibleParties },
@@ -78,7 +65,7 @@ export class Explorer {
     if (!subject.families.includes(this.#family)) return;
     const [end] = subject.ends;
     if (direction === "egress") this.domains(subject, false);
-    for (const kind of this.#kindsOf(this.#distinctions(end, direction))) {
+    for (const kind of this.#kindsOf(end, direction)) {
       const [sample] = kind;
       const { addresses } = must(sample, "peer");
       // Traffic within a node skips some of the node's policy, so it can differ although remote traffic does not.
@@ -102,7 +89,7 @@ export class Explorer {
    */
   domains(subject: Party, inNetworks: boolean): void {
     const [end] = subject.ends;
-    const lists = [...new Set(this.#search.rulesOf(end, "egress").map((rule) => rule.dst_domains))].filter(
+    const lists = [...new Set(this.#search.sideOf(end, "egress").rules.map((rule) => rule.dst_domains))].filter(
       (it) => !!it,
     );
     if (lists.length === 0) return;
@@ -157,51 +144,21 @@ export class Explorer {
   }
 
   #distinctions(end: End, direction: Direction): Distinctions {
-    return new Distinctions(this.#search.rulesOf(end, direction), direction === "egress" ? "dst" : "src");
+    return new Distinctions(this.#search.sideOf(end, direction).rules, direction === "egress" ? "dst" : "src");
   }
 
-  /** Partitions the known peers by what rules can tell about them. */
-  #kindsOf(distinctions: Distinctions): readonly Iterable<KnownPeer>[] {
-    return getOrInsert(this.#kinds, distinctions.key, () => {
-      const peers = this.#peers ?? this.#indexPeers();
-      const listed = new Set(distinctions.references.flatMap((reference) => this.#members.get(reference) ?? []));
-      const groups = Map.groupBy(listed, ({ memberships, isNode }) =>
-        JSON.stringify([isNode, memberships.map((each) => distinctions.of(each))]),
-      );
-      const rest = { [Symbol.iterator]: () => peers.values().filter((peer) => !listed.has(peer)) };
-      return [...groups.values(), ...(listed.size < peers.length ? [rest] : [])];
-    });
-  }
-
-  #indexPeers(): readonly KnownPeer[] {
-    const { states, memberships } = this.#cluster;
-    const { workloads, addresses, hosts } = this.#known;
-    const peerOf = (party: Party, all: readonly (readonly Address[])[]): KnownPeer => {
-      const own = all.map((list) => list.filter(({ family }) => family === this.#family));
-      const isNode = states.some(({ state }, index) => own[index]?.some((address) => isNodeAddress(state, address)));
-      return {
-        party,
-        addresses: own,
-        memberships: own.map(([address]) => (address ? memberships.of(address) : [])),
-        isNode,
-      };
-    };
-    // A peer that is missing from a state has differences of its own, which it reports as a subject.
-    this.#peers = [...workloads, ...addresses, ...hosts]
-      .filter(({ families, ends }) => families.includes(this.#family) && ends[0].versions.every(Boolean))
-      .flatMap((party) => {
-        const { versions } = party.ends[0];
-        const { isHost, node = "" } = versionOf(party.ends[0]);
-        const resource = isHost ? states.at(-1)?.explainer.nodeOf(node) : undefined;
-        const sources = (resource ? allNodeAddresses(resource) : []).flatMap((text) => parseAddress(text) ?? []);
-        return [
-          versions.map((version) => version?.addresses ?? []),
-          ...sources.filter(({ family }) => family === this.#family).map((address) => states.map(() => [address])),
-        ].map((all) => peerOf(party, all));
-      });
-    for (const peer of this.#peers)
-      for (const reference of new Set(peer.memberships.flat().map((membership) => membership.reference)))
-        getOrInsert(this.#members, reference, () => []).push(peer);
-    return this.#peers;
+  /** Partitions the known peers for which the end's own policy may decide differently. */
+  #kindsOf(end: End, direction: Direction): readonly Iterable<KnownPeer>[] {
+    const { changes } = this.#search;
+    if (this.#peers === undefined) {
+      const all = knownPeersOf(this.#cluster, this.#known, this.#family);
+      const changed = all.filter(({ addresses }) => !changes.isSamePeer(addresses));
+      this.#peers = { all: new PeerKinds(all), changed: new PeerKinds(changed) };
+    }
+    const ends = direction === "egress" ? { src: end } : { dst: end };
+    const steps = changes.stepsFor(ends, [this.#search.sideOf(end, direction)]);
+    // If no step of the policy differs, only a peer that has itself changed can get another verdict from it.
+    const peers = steps?.length === 0 ? this.#peers.changed : this.#peers.all;
+    return peers.kindsOf(this.#distinctions(end, direction));
   }
 }

@@ -12,6 +12,7 @@ import {
   type Resource,
   serviceOfSlice,
   type ServiceResource,
+  type Tier,
   type Update,
 } from "@bulrush/model";
 import type { DataplaneHostEndpoint, PolicyID, TierInfo } from "@bulrush/proto";
@@ -56,6 +57,8 @@ export class OpenState {
   readonly services: Map<string, ServiceResource> = new Map();
   /** The Services that have an EndpointSlice, as `namespace/name`. */
   readonly servicesWithSlices: Set<string | undefined> = new Set();
+  /** The order of each tier, by name, and of each policy, by ID. */
+  readonly orders: Map<string, unknown> = new Map();
   /** The selector of each enforced policy, by ID. */
   readonly #selectors = new Map<string, Selector>();
   /** The tiers of {@link tiersIn}, by namespace. */
@@ -85,6 +88,8 @@ export class OpenState {
     const enforced = updates.filter(({ key }) => key.type !== "Policy" || !isStaged(key));
     for (const { key, value } of enforced) {
       if (key.type === "Policy") this.#selectors.set(policyIdText(key), parseSelector((value as Policy).selector));
+      if (key.type === "Policy") this.orders.set(policyIdText(key), (value as Policy).order);
+      if (key.type === "Tier") this.orders.set(key.name, (value as Tier).order);
       if (key.type === "ProfileRules") this.#profiles.push(key.name);
       if (key.type !== "Resource") continue;
       if (key.kind === "KubernetesService") this.services.set(`${key.namespace}/${key.name}`, value as ServiceResource);

@@ -8,6 +8,7 @@ import {
   NAMESPACE_LABEL_PREFIX,
   NAMESPACE_PROFILE_PREFIX,
   ORCHESTRATOR_LABEL,
+  sameValue,
   SERVICE_ACCOUNT_LABEL,
   SERVICE_ACCOUNT_LABEL_PREFIX,
   SERVICE_ACCOUNT_PROFILE_PREFIX,
@@ -19,9 +20,9 @@ import {
   and,
   type VariableValues,
   type Condition,
+  matching,
   or,
   type Reading,
-  simplify,
   type UnknownLabels,
   type Variable,
   WILDCARD,
@@ -50,8 +51,21 @@ export interface PeerContext {
   readonly states: readonly OpenState[];
   /** The profiles that the input defines. A namespace or service account without one can have any labels. */
   readonly definedProfiles: ReadonlySet<string>;
-  /** The namespaces and service accounts that differ between the states. An unknown one can stand for any other. */
-  readonly changed: { readonly namespaces: readonly string[]; readonly accounts: readonly string[] };
+  readonly changed: {
+    /** The namespaces and service accounts that differ between the states. An unknown one can stand for any other. */
+    readonly namespaces: readonly string[];
+    readonly accounts: readonly string[];
+    /** The labels to which a profile gives different values. */
+    readonly labels: readonly string[];
+    /** The Services that differ, as `namespace/name`. */
+    readonly services: ReadonlySet<string>;
+  };
+}
+
+/** Returns the keys that do not have the same value in all maps. */
+export function changedKeys(maps: readonly (ReadonlyMap<string, unknown> | undefined)[]): Set<string> {
+  const keys = new Set(maps.flatMap((map) => [...(map?.keys() ?? [])]));
+  return new Set([...keys].filter((key) => maps.some((map) => !sameValue(map?.get(key), maps[0]?.get(key)))));
 }
 
 /** Facts that are not labels have label names, so that one search covers them. */
@@ -67,11 +81,16 @@ const NAME_ALIASES: ReadonlyMap<string, string> = new Map([
 /** A peer whose labels are variables. It turns selectors and IP sets into conditions on them. */
 export class Possible {
   readonly spec: PossibleSpec;
+  /** False if the peer is in the same IP sets in all states, apart from those that list its address. */
+  readonly mayChange: boolean;
   readonly #id: string;
   readonly #context: PeerContext;
   readonly #conditions = new Map<string, Condition>();
   readonly #variables = new Map<string, Variable>();
   readonly #labels: readonly UnknownLabels[];
+  /** A selector whose text has none of these reads the same values and variables in all states. */
+  readonly #changedLabels: readonly string[];
+  readonly #hasChangedPorts: boolean;
 
   /** @param id Differs between the peers of one flow. */
   constructor(id: string, spec: PossibleSpec, context: PeerContext) {
@@ -82,19 +101,35 @@ export class Possible {
       read: (label, valueOf) => this.#read(index, label, valueOf),
       variableOf: (label) => this.#id + (NAME_ALIASES.get(label) ?? label),
     }));
+    const { facts = [] } = spec;
+    const own = changedKeys(facts.map((each) => each?.labels));
+    // Another service account has other labels. The name of a namespace is a fact of the pod, not of a profile.
+    const ofAccount = own.has(SERVICE_ACCOUNT_LABEL) ? [SERVICE_ACCOUNT_LABEL_PREFIX] : [];
+    const inherited = context.changed.labels.filter((label) => !NAME_ALIASES.has(label));
+    this.#changedLabels = [...new Set([...own, ...ofAccount, ...inherited])];
+    this.#hasChangedPorts = facts.some((each) => !sameValue(each?.ports, facts[0]?.ports));
+    this.mayChange = this.#changedLabels.length > 0 || this.#hasChangedPorts || context.changed.services.size > 0;
+  }
+
+  /** Returns false if `isIn` gives the same condition for an IP set in all states. */
+  mayChangeIn(set: IpSetDescription): boolean {
+    if (set.kind === "service")
+      return this.#context.changed.services.has(set.service) || this.#changedLabels.length > 0 || this.#hasChangedPorts;
+    return this.#readsChangedLabel(set.selector) || (set.kind === "named-port" && this.#hasChangedPorts);
+  }
+
+  #readsChangedLabel(selector: string): boolean {
+    return this.#changedLabels.some((label) => selector.includes(label));
   }
 
   /** Returns the condition under which a selector matches in the state with this index. */
   matches(index: number, selector: Selector | string): Condition {
     const text = selector.toString();
-    const { facts, profile } = this.spec;
-    const isInherited = text.includes(NAMESPACE_LABEL_PREFIX) || text.includes(SERVICE_ACCOUNT_LABEL_PREFIX);
-    const differs = facts || profile !== undefined || (isInherited && this.#context.changed.namespaces.length > 0);
-    const name = `${differs ? index : ""} ${text}`;
+    const name = `${this.#readsChangedLabel(text) ? index : ""} ${text}`;
     return getOrInsert(this.#conditions, name, () => {
       const { root } = typeof selector === "string" ? parseSelector(selector) : selector;
       const labels = must(this.#labels[index], "state");
-      return simplify({ key: this.#id + this.#conditions.size, labels, selector: root });
+      return matching(this.#id + this.#conditions.size, labels, root);
     });
   }
 
