@@ -21,7 +21,7 @@ export function toBatches(parts: readonly StreamPart[]): Batch[] {
   let openBatch: KV[] = [];
   let roomBytes = 0;
   for (const part of parts) {
-    if (!isSmallKV(part)) {
+    if (!isKV(part) || !isSmallKV(part)) {
       pushAll(batches, sharedBatchesOf(part));
       // The next KV starts a new batch, which keeps the stream in order.
       roomBytes = 0;
@@ -42,9 +42,9 @@ function sharedBatchesOf(part: StreamPart): readonly Batch[] {
   return getOrInsert(sharedBatches, part, () => (isKV(part) ? [[part]] : toBatches(part)));
 }
 
-/** Returns false for the parts that have their own batches. */
-export function isSmallKV(part: StreamPart): part is KV {
-  return isKV(part) && bytesOf(part) <= LARGE_KV_BYTES;
+/** Returns false for a KV that has its own batch. */
+export function isSmallKV(kv: KV): boolean {
+  return bytesOf(kv) <= LARGE_KV_BYTES;
 }
 
 function isKV(part: StreamPart): part is KV {

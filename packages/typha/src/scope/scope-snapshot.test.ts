@@ -66,3 +66,14 @@ test("sends a KV of many short lists once, even if they need several frames", ()
   const lists = Array.from({ length: 1500 }, (_, i) => [...common, ...listOf(`${i}-`, 14)]);
   assert.equal(decodeSnapshot(lists).length, 2 + 1500 * 14);
 });
+
+test("sends at most twice the distinct KVs, however the long lists overlap", () => {
+  const peers = listOf("peer", 500);
+  const allButOne = Array.from({ length: 100 }, (_, i) => peers.toSpliced(i, 1));
+  const windows = Array.from({ length: 461 }, (_, i) => peers.slice(i, i + 40));
+  for (const lists of [allButOne, windows]) {
+    const kvs = decodeSnapshot(lists);
+    assert.deepEqual(byPath(kvs), byPath(peers));
+    assert.ok(kvs.length <= 2 * peers.length, `${kvs.length} KVs`);
+  }
+});
