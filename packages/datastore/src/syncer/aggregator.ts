@@ -1,4 +1,4 @@
-import type { BoundedQueue } from "@bulrush/base";
+import { type BoundedQueue, pushAll } from "@bulrush/base";
 import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
 
 /** A message from one kind's KindOutput to the Aggregator. Each sender's messages stay in order. */
@@ -55,31 +55,24 @@ export class Aggregator {
         const result = this.#queue.shift();
         if (result === undefined) break;
         slots += slotsOf(result);
-        await this.#handleResult(result);
+        if (result.type === "updates") {
+          pushAll(this.#pending, result.updates);
+          if (result.onDelivered) this.#onDelivered.push(result.onDelivered);
+        } else if (result.type === "status") await this.#setStatus(result.cache, result.status);
+        else this.#running--;
       }
       await this.#flush();
       for (const callback of this.#onDelivered.splice(0)) callback();
     }
   }
 
-  async #handleResult(result: Result): Promise<void> {
-    switch (result.type) {
-      case "updates":
-        for (const update of result.updates) this.#pending.push(update);
-        if (result.onDelivered) this.#onDelivered.push(result.onDelivered);
-        return;
-      case "status": {
-        this.#statuses[result.cache] = result.status;
-        const status = combine(this.#statuses);
-        if (status === this.#status) return;
-        await this.#flush();
-        this.#status = status;
-        await this.#callbacks.onStatusUpdated(status);
-        return;
-      }
-      case "end":
-        this.#running--;
-    }
+  async #setStatus(cache: number, status: SyncStatus): Promise<void> {
+    this.#statuses[cache] = status;
+    const combined = combine(this.#statuses);
+    if (combined === this.#status) return;
+    await this.#flush();
+    this.#status = combined;
+    await this.#callbacks.onStatusUpdated(combined);
   }
 
   async #flush(): Promise<void> {

@@ -39,6 +39,8 @@ export function checkSendable({ key, value }: KeyValue, path: string): number {
   return bytes;
 }
 
+const NOT_ASCII = /[\u0080-\uffff]/;
+
 /** Caches the size of the last map, because consecutive replicas of a pod share one map of labels. */
 let lastMap: { readonly map: object | undefined; readonly bytes: number } = { map: undefined, bytes: 0 };
 
@@ -48,12 +50,12 @@ function encodedBytes(value: unknown, depth: number): number {
   if (typeof value !== "object" || value === null) return NUMBER_BYTES;
   if (depth >= MAX_DEPTH) throw new RangeError("The value is nested too deeply");
   if (value instanceof Map) return mapBytes(value, depth);
-  return Array.isArray(value) ? arrayBytes(value, depth) : objectBytes(value, depth);
+  return Array.isArray(value) ? arrayBytes(value, depth) : objectBytes(value as Record<string, unknown>, depth);
 }
 
 function stringBytes(text: string): number {
   // A UTF-16 code unit takes at most three bytes in UTF-8.
-  const bytesPerUnit = /[\u0080-\uffff]/.test(text) ? 3 : 1;
+  const bytesPerUnit = NOT_ASCII.test(text) ? 3 : 1;
   return withinLimit(STRING_HEADER_BYTES + text.length * bytesPerUnit);
 }
 
@@ -66,17 +68,17 @@ function mapBytes(map: ReadonlyMap<unknown, unknown>, depth: number): number {
 
 function arrayBytes(entries: readonly unknown[], depth: number): number {
   let bytes = CONTAINER_BYTES;
-  for (const entry of entries) bytes = withinLimit(bytes + encodedBytes(entry, depth + 1));
+  for (let i = 0; i < entries.length; i++) bytes = withinLimit(bytes + encodedBytes(entries[i], depth + 1));
   return bytes;
 }
 
-function objectBytes(object: object, depth: number): number {
-  const names = Object.keys(object);
-  if (names.length > MAX_FIELDS) throw new RangeError(`An object has more than ${MAX_FIELDS} fields`);
+function objectBytes(object: Readonly<Record<string, unknown>>, depth: number): number {
   let bytes = CONTAINER_BYTES;
-  for (const name of names) {
+  let fields = 0;
+  for (const name in object) {
+    if (++fields > MAX_FIELDS) throw new RangeError(`An object has more than ${MAX_FIELDS} fields`);
     if (name === "__keys__") throw new RangeError(`The field name ${name} is reserved`);
-    const fieldBytes = stringBytes(name) + encodedBytes(Reflect.get(object, name), depth + 1);
+    const fieldBytes = stringBytes(name) + encodedBytes(object[name], depth + 1);
     bytes = withinLimit(bytes + fieldBytes);
   }
   return bytes;

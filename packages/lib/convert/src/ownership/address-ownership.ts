@@ -131,7 +131,7 @@ export class AddressOwnership {
   #replaceClaims(removed: readonly Claim[], added: readonly Claim[]): void {
     for (const claim of removed) this.#remove(claim);
     for (const claim of added) this.#add(claim);
-    for (const claim of [...removed, ...added]) this.#allocations.settleRange(claim, this.#decide);
+    for (const claim of removed.concat(added)) this.#allocations.settleRange(claim, this.#decide);
   }
 
   #setLive(node: string, isLive: boolean): void {
@@ -220,7 +220,7 @@ export class AddressOwnership {
       const sorted = claims.length > 1 ? claims.toSorted(compareClaims) : claims;
       contest(sorted, this.#allocations, this.#decide);
     }
-    this.#staleAddresses = new Set();
+    if (this.#staleAddresses.size > 0) this.#staleAddresses = new Set();
   }
 
   readonly #decide: Decide = (claim, outcome, rival) => {

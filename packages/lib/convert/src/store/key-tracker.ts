@@ -132,9 +132,9 @@ export class KeyTracker {
 
   #write(item: ConvertedItem, id: string, { pairs, bytes, validity, issues }: Conversion, revision: string): Update[] {
     this.#emittedBytes += bytes;
-    const details = { ...lifetimeOf(item), ...rejectionOf(item, issues), ...hostEndpointInputsOf(item) };
-    const updates = this.#replace(id, pairs, revision, details);
-    const generation = this.#entries.get(id)?.generation ?? this.#generation;
+    const old = this.#entries.get(id);
+    const updates = this.#replace(id, old, pairs, revision, detailsOf(item, issues));
+    const generation = old?.generation ?? this.#generation;
     const onlyKey = pairs.length === 1 ? pairs[0]?.key : undefined;
     const keys = onlyKey ?? pairs.map(({ key }) => key);
     this.#entries.set(id, { revision, validity, keys, generation });
@@ -175,12 +175,7 @@ export class KeyTracker {
 
   /** Returns the v1 keys that an item has produced, or undefined if the item does not exist. */
   keysOf(item: ItemKey): readonly Key[] | undefined {
-    return this.#keysOf(itemId(item));
-  }
-
-  #keysOf(id: string): readonly Key[] | undefined {
-    const keys = this.#entries.get(id)?.keys;
-    return keys !== undefined && "type" in keys ? [keys] : keys;
+    return keysOf(this.#entries.get(itemId(item)));
   }
 
   /** Starts a resync. No key is deleted until `finishResync`, so a failed resync can be restarted. */
@@ -203,10 +198,11 @@ export class KeyTracker {
   }
 
   #delete(id: string, revision: string): Update[] {
-    const updates = this.#replace(id, [], revision);
+    const updates = this.#replace(id, this.#entries.get(id), [], revision);
     this.#entries.delete(id);
-    const [namespace = "", ...name] = id.includes("/") ? id.split("/") : ["", id];
-    if (this.#kind) this.#budget?.ledger.delete({ kind: this.#kind, namespace, name: name.join("/") });
+    const slash = id.indexOf("/");
+    const namespace = id.slice(0, Math.max(slash, 0));
+    if (this.#kind) this.#budget?.ledger.delete({ kind: this.#kind, namespace, name: id.slice(slash + 1) });
     return updates;
   }
 
@@ -230,12 +226,19 @@ export class KeyTracker {
   }
 
   /** Returns the updates that replace a resource's current v1 keys with `pairs`. */
-  #replace(id: string, pairs: readonly Pair[], revision: string, details?: Details): Update[] {
-    const old = this.#keysOf(id);
+  #replace(
+    id: string,
+    entry: Entry | undefined,
+    pairs: readonly Pair[],
+    revision: string,
+    details?: Details,
+  ): Update[] {
+    const old = keysOf(entry);
     const obsolete = old && new Map(old.map((key) => [formatKey(key), key]));
     let updates = pairs.map(({ key, path, value }): Update => {
       const existed = obsolete?.delete(path);
-      return { key, path, value, revision, type: existed ? "updated" : "new", ...details };
+      const update: Update = { key, path, value, revision, type: existed ? "updated" : "new" };
+      return Object.assign(update, details);
     });
     if (obsolete?.size) {
       const deletions = [...obsolete].map(
@@ -284,13 +287,23 @@ function isShared({ key }: Update): boolean {
   return SHARED_KEYS.has(key.type);
 }
 
+function keysOf(entry: Entry | undefined): readonly Key[] | undefined {
+  const keys = entry?.keys;
+  return keys !== undefined && "type" in keys ? [keys] : keys;
+}
+
+function detailsOf(item: ConvertedItem, issues: readonly Issue[]): Details | undefined {
+  if (item.kind === "Node") return { ...lifetimeOf(item), ...hostEndpointInputsOf(item) };
+  if (CLAIMING_KINDS.has(item.kind)) return lifetimeOf(item);
+  return rejectionOf(item, issues) ?? hostEndpointInputsOf(item);
+}
+
 function rejectionOf({ kind }: ItemKey, issues: readonly Issue[]): Details | undefined {
   const issue = isPolicyKind(kind) ? issues.find(isBlocking) : undefined;
   return issue && { rejection: truncate(formatIssue(issue), 1000) };
 }
 
-function lifetimeOf({ kind, value }: ConvertedItem): Details | undefined {
-  if (!CLAIMING_KINDS.has(kind)) return undefined;
+function lifetimeOf({ value }: ConvertedItem): Details | undefined {
   // oxlint-disable-next-line no-restricted-globals -- Parsing does not read the clock.
   const createdAtMs = Date.parse(String(value?.metadata.creationTimestamp));
   const lifetime = Number.isNaN(createdAtMs) ? undefined : { createdAtMs };

@@ -1,4 +1,4 @@
-import { type Clock, getOrInsert, messageOf } from "@bulrush/base";
+import { abortable, type Clock, getOrInsert, messageOf } from "@bulrush/base";
 import type { ConversionOptions, Problem } from "@bulrush/convert";
 import { CALICO_CRD_V1, type DatastoreKind, isObject } from "@bulrush/model";
 import { collectionPath, type KubeTransport, openTransport, openWatch, operationName } from "@bulrush/kube";
@@ -32,6 +32,12 @@ import {
 
 const DEFAULT_WATCH_IDLE_MS = 90_000;
 
+/**
+ * The kinds that allocate the addresses of pods. Each of their objects makes address ownership decide the addresses
+ * inside it again, so the first list of pods lets their lists go first.
+ */
+const ALLOCATING_KINDS: ReadonlySet<DatastoreKind> = new Set(["IPPool", "IPAMBlock"]);
+
 /** An Accept header that requests only object metadata, which keeps probe responses small. */
 const METADATA_ONLY = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1, application/json";
 
@@ -56,6 +62,8 @@ export class KubernetesDriver implements DatastoreDriver {
   readonly #listSemaphore = new Semaphore(1);
   /** Idle kinds are probed at the same time. Taking turns lets them reuse connections instead of opening one each. */
   readonly #probeSemaphore = new Semaphore(2);
+  /** The end of the latest list of each of the {@link ALLOCATING_KINDS}. Undefined once pods have been requested. */
+  #allocationLists: Map<DatastoreKind, Promise<void>> | undefined = new Map();
   readonly #pacers = new Map<DatastoreKind, Pacer>();
   readonly #skipped: SkippedObjects;
   readonly #opaqueRevisions = new Map<DatastoreKind, Problem>();
@@ -92,11 +100,14 @@ export class KubernetesDriver implements DatastoreDriver {
     const { kind, name, signal } = request;
     const pacer = this.#pacerOf(kind);
     await pacer.wait(signal);
+    const ended = Promise.withResolvers<void>();
+    if (ALLOCATING_KINDS.has(kind)) this.#allocationLists?.set(kind, ended.promise);
     let group: CalicoGroupVersion | undefined;
     try {
       group = await this.#groupOf(kind, signal);
       if (group !== undefined) this.#groups.onListStarted(request, group);
       const selections = await this.#selectionsOf(request, group);
+      if (kind === "WorkloadEndpoint") await this.#awaitAllocations(signal);
       using _permit = name === undefined ? await this.#listSemaphore.acquire(signal) : undefined;
       yield* this.#pages(request, selections);
       pacer.succeeded();
@@ -107,6 +118,8 @@ export class KubernetesDriver implements DatastoreDriver {
       // time.
       if (datastoreCodeOf(error) !== "DATASTORE_NOT_FOUND" || !isStoredInCalicoCrd(kind)) throw error;
       yield { items: [], revision: "", missing: messageOf(error) };
+    } finally {
+      ended.resolve();
     }
     if (group !== undefined) this.#groups.onListed(request, group);
   }
@@ -197,6 +210,12 @@ export class KubernetesDriver implements DatastoreDriver {
     this.#groups.close();
     this.#transport.close();
     return Promise.resolve();
+  }
+
+  async #awaitAllocations(signal: AbortSignal): Promise<void> {
+    const lists = this.#allocationLists?.values() ?? [];
+    this.#allocationLists = undefined;
+    await abortable(Promise.all(lists), signal);
   }
 
   /** Returns undefined for a kind that is not stored in a Calico CRD. */

@@ -19,6 +19,17 @@ function faultOn(root: string, fault: Fault, times = Number.POSITIVE_INFINITY): 
   return (request, response) => (request.path === root && remaining-- > 0 ? fault(request, response) : undefined);
 }
 
+test("list() of pods waits for the IPAM blocks that have been requested, even if that list fails", async (t) => {
+  const { server, driver } = await driverFixture(t);
+  server.faults.push(({ path }, response) => {
+    if (!path.endsWith("/ipamblocks")) return undefined;
+    status(response, 500, "InternalError", "failed");
+    return true;
+  });
+  await Promise.all([listAll(driver, "WorkloadEndpoint"), assert.rejects(listAll(driver, "IPAMBlock"))]);
+  assert.equal(server.requests.at(-1)?.path, "/api/v1/pods");
+});
+
 test("list() never uses resourceVersion 0, at which the server ignores the limit and may return stale data", async (t) => {
   const { server, driver } = await driverFixture(t);
   await listAll(driver, "Tier");
