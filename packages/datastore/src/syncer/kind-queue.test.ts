@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "@bulrush/base";
-import { convertResources, toItem } from "@bulrush/convert";
+import { convertResources, DEFAULT_BUDGET, toItem } from "@bulrush/convert";
 import { type DatastoreKind, plainValue, type Resource, type Update, type WorkloadEndpoint } from "@bulrush/model";
 import fc from "fast-check";
 import { type Item, LazyItemEvent } from "../api/driver.ts";
@@ -320,7 +320,7 @@ test("a change to a NetworkSet's domain names is charged for the rules that may 
   assert.equal(await heldAfter((i) => ({ allowedEgressDomains: [`${i}.example.com`] })), 1);
 });
 
-/** Returns a policy with `rules` rules. The budget of a namespace is 10,000. */
+/** Returns a policy with `rules` rules. */
 function manyRules(name: string, rules: number): Resource {
   const spec = { ingress: Array.from({ length: rules }, () => ({ action: "Allow" })) };
   return { apiVersion: "projectcalico.org/v3", kind: "NetworkPolicy", metadata: { name, namespace: "guest" }, spec };
@@ -329,8 +329,8 @@ function manyRules(name: string, rules: number): Resource {
 test("a syncer does not delay the deletion of objects whose contents agents do not have", async () => {
   const cases: Record<string, readonly Resource[]> = {
     "large only as stored": ["a", "b", "c"].map((name) => policy("guest", name, 0)),
-    "over the budget": ["a", "b"].map((name) => manyRules(name, 10_001)),
-    "displaced by a smaller object": [manyRules("a", 9000), manyRules("b", 2000)],
+    "over the budget": ["a", "b"].map((name) => manyRules(name, DEFAULT_BUDGET.rules + 1)),
+    "displaced by a smaller object": [manyRules("a", DEFAULT_BUDGET.rules - 1000), manyRules("b", 2000)],
   };
   for (const [name, objects] of Object.entries(cases)) {
     const s = await start();
@@ -345,7 +345,7 @@ test("a syncer does not delay the deletion of objects whose contents agents do n
 
 test("a deletion is charged for the rules that it removes from agents, and for those that it lets in", async () => {
   const s = await start();
-  const [small, large] = [manyRules("small", 1), manyRules("large", 10_000)];
+  const [small, large] = [manyRules("small", 1), manyRules("large", DEFAULT_BUDGET.rules)];
   for (const object of [small, large]) s.put(object);
   for (const object of [small, large]) {
     await s.advance(60_000);
