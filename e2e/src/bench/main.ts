@@ -5,6 +5,7 @@ import { calcBench } from "./calc.ts";
 import { podDeletionsBench, revocationBench } from "./conntrack.ts";
 import { datastoreBench } from "./datastore.ts";
 import { dnsBench } from "./dns.ts";
+import { growthBench } from "./growth/bench.ts";
 import { churnBench, dataplaneBench, largeHostBench, routesBench } from "./in-namespace.ts";
 import {
   flowsBench,
@@ -23,6 +24,7 @@ const BENCHES: readonly Bench[] = [
   flowsBench,
   managerBench,
   pressureBench,
+  growthBench,
   calcBench,
   datastoreBench,
   dataplaneBench,
@@ -42,7 +44,7 @@ const HELP = `Usage: npm run bench -- NAME [--quick] [--size SIZE] [--mix MIX] [
   --mix MIX     Run only one mix of namespaces and policies. scale and processes: uniform or tenant.
   --database NAME  Run only one database. manager: sqlite or postgres.
   --case NAME   Run only one case. pressure: restart, rollout, lookups or storm. processes: install, node or operations.
-                scale: typical.
+                scale: typical. growth: a shape, such as tiers, or a program, such as agent or validate.
   --quota CPU   Run only one CPU quota. pressure: 50m to 500m, in steps of 25m.
 
 Prints JSON lines: {"bench","case","metric","value","unit","floor"?,"reference"?,"ratio"?,"limit"?,"valueLimit"?}.
