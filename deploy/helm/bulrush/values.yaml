@@ -147,7 +147,7 @@ certs:
     # The clients' private key in PEM.
     key: ""
 
-# Overrides the budget of each namespace. The defaults are {rules: 25000, sets: 4000, addresses: 100000, bytes: 8000000,
+# Overrides the budget of each namespace. The defaults are {rules: 24000, sets: 4000, addresses: 100000, bytes: 8000000,
 # memory: 24000000}. See docs/reference/budgets.md.
 budget: {}
 

@@ -203,7 +203,7 @@ test("validate prints a namespace's usage, warns from 80% of the budget, and fai
   const run = (env: Record<string, string>, ...args: string[]) => runCli(["validate", "-f", "-", ...args], stdin, env);
   const small = await run({});
   assert.doesNotMatch(small.out, /Budget/);
-  assert.match((await run({}, "--show-usage")).out, /^Budget of namespace shop: 1 of 25,000 rules, 0 of 4,000 sets/);
+  assert.match((await run({}, "--show-usage")).out, /^Budget of namespace shop: 1 of 24,000 rules, 0 of 4,000 sets/);
 
   const near = await run({ BULRUSH_BUDGET: "addresses=5" }, "-o", "json");
   assert.equal(near.code, 0);

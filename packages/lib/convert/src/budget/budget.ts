@@ -27,7 +27,7 @@ export type Budget = Readonly<Record<Count, number>>;
  * allow each of their 9,300 connections at both ends, and DNS.
  */
 export const DEFAULT_BUDGET: Budget = {
-  rules: 25_000,
+  rules: 24_000,
   sets: 4000,
   addresses: 100_000,
   bytes: 8_000_000,
