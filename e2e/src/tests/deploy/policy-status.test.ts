@@ -237,7 +237,9 @@ describe("policy status", { skip: skipWithoutKube() }, () => {
   });
 
   test("reports a policy that exceeds its namespace's budget", async () => {
-    const ingress = Array.from({ length: 10_001 }, (_, i) => ({ ports: [{ port: 1 + i }] }));
+    // Each protocol counts as a rule.
+    const ports = ["TCP", "UDP", "SCTP"].map((protocol) => ({ protocol }));
+    const ingress = Array.from({ length: 8001 }, () => ({ ports }));
     const large = await kube.admin.create({ ...native("large"), spec: { podSelector: {}, ingress } });
     const annotations = async (): Promise<string> =>
       JSON.stringify((await kube.admin.get(large)).metadata["annotations"]);

@@ -113,7 +113,7 @@ void test("an over-budget Calico policy keeps its position, and denies only if i
   for (const rule of [
     { destination: names(200_000) },
     { destination: names(1001) },
-    { source: names(101), destination: names(100) },
+    { source: names(241), destination: names(100) },
   ])
     for (const [action, closed] of [
       ["Allow", []],
