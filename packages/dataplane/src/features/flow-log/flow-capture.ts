@@ -221,13 +221,18 @@ export class FlowCapture {
     const knownBefore = this.window.knownEvents;
     let events = 0;
     let work = 0;
+    const emptied = new Set<KernelSubscription>();
     for (let hasMore = true; hasMore; ) {
       hasMore = false;
-      for (const { reader } of this.#sources) {
+      for (const source of this.#sources) {
+        // Asking an empty socket again after each new flow would be two system calls per flow. The last round asks all.
+        if (hasMore && emptied.has(source)) continue;
+        const { reader } = source;
         const { size } = this.window;
         let count = 0;
         // A new flow ends the chunk, because its evaluation can be slow.
         while (count < CHUNK_EVENTS && this.window.size === size && reader?.read(1) === 1) count++;
+        if (count === 0) emptied.add(source);
         hasMore ||= count > 0;
         events += count;
       }
