@@ -3,7 +3,6 @@ import type { DataplaneRule } from "@bulrush/proto";
 import { matchRule, type Packet } from "@bulrush/verdict";
 import { and, type Condition, holds, keyOf, not, or, type VariableValues } from "./conditions.ts";
 import type { OpenState } from "./open-state.ts";
-import { mayMatchTraffic } from "./possible-matches.ts";
 import type { Stage } from "./sides.ts";
 import { mayHold, type Spend } from "./solutions.ts";
 
@@ -47,7 +46,7 @@ export function branchesOf(
     const branches: Branch[] = [];
     for (const { selects, rules } of lists)
       for (const rule of rules) {
-        const condition = rule.action !== "log" && mayMatchTraffic(rule, packet) && and(selects, matches(rule));
+        const condition = rule.action !== "log" && and(selects, matches(rule));
         if (condition !== false) branches.push({ condition, isFinal: rule.action !== "pass" });
       }
     return [...branches, { condition: end, isFinal: false }];
@@ -64,15 +63,17 @@ export class Cases {
   readonly #values = new Map<string, boolean>();
   readonly #solve: Solver;
   readonly #spend: Spend;
+  readonly #alternatives: readonly Condition[];
   readonly #wanted: Condition;
   /** Invariant: satisfies `conditions`. */
   #example: VariableValues = new Map();
 
-  /** @param wanted Cases that contradict it may be left out. It is no part of `conditions`, which describe a whole case. */
-  constructor(solve: Solver, spend: Spend, wanted: Condition) {
+  /** @param wanted Cases that contradict all of these may be left out. They do not become part of `conditions`. */
+  constructor(solve: Solver, spend: Spend, wanted: readonly Condition[]) {
     this.#spend = spend;
     this.#solve = solve;
-    this.#wanted = wanted;
+    this.#alternatives = wanted;
+    this.#wanted = or(...wanted);
   }
 
   /**
@@ -80,7 +81,7 @@ export class Cases {
    * rule matches come first. Stops and returns true as soon as `visit` does.
    */
   split(chains: readonly Branches[], visit: () => boolean, chain = 0, tier = 0): boolean {
-    if (chain === chains.length) return this.#isWanted(this.conditions) && visit();
+    if (chain === chains.length) return this.#isWanted() && visit();
     const branches = chains[chain]?.[tier];
     if (branches === undefined) return this.split(chains, visit, chain + 1);
     const after = (branch?: Branch): boolean =>
@@ -98,9 +99,8 @@ export class Cases {
     let isDone = after(certain);
     for (const branch of skipped.reverse()) {
       this.#pop();
-      // The cost of the first test does not grow with the number of branches.
-      if (isDone || !this.#isWanted([branch.condition]) || !this.#isSatisfiable(branch.condition, this.#wanted))
-        continue;
+      if (isDone || this.#contradictsWanted(branch.condition)) continue;
+      if (!this.#isSatisfiable(branch.condition, this.#wanted)) continue;
       this.#push(branch.condition);
       isDone = after(branch);
       this.#pop();
@@ -108,8 +108,21 @@ export class Cases {
     return isDone;
   }
 
-  #isWanted(conditions: readonly Condition[]): boolean {
-    return this.#wanted === true || mayHold([...conditions, this.#wanted], this.#spend);
+  /** Tests a branch without the other conditions, so that the cost does not grow with their number. */
+  #contradictsWanted(condition: Condition): boolean {
+    if (this.#wanted === true) return false;
+    const [key, isPositive] = literalOf(condition);
+    const [wantedKey, isWantedPositive] = literalOf(this.#wanted);
+    // The search would try the labels of every policy to find that "some policy selects it" excludes "none does".
+    if (key === wantedKey) return isPositive !== isWantedPositive;
+    return !mayHold([condition, this.#wanted], this.#spend);
+  }
+
+  /** Returns false if the current case contradicts `#wanted`. */
+  #isWanted(): boolean {
+    if (holds(this.#wanted, this.#example)) return true;
+    const open = this.#alternatives.filter((condition) => this.#valueOf(condition) !== false);
+    return mayHold([or(...open), ...this.conditions], this.#spend);
   }
 
   /** Returns whether a condition can hold together with `conditions`. If so, `#example` then satisfies it too. */

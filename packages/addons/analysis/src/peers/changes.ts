@@ -26,6 +26,7 @@ const POLICY_KEYS: ReadonlySet<string> = new Set<Key["type"]>([
   "Policy",
   "Tier",
   "ProfileRules",
+  "ProfileLabels",
   "WorkloadEndpoint",
   "NetworkSet",
 ]);

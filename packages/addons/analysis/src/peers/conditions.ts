@@ -146,7 +146,7 @@ function evaluateAll(conjunction: Conjunction, valueOf: (variable: Variable) => 
     candidates.push(operands.get(reading) ?? []);
   }
   // Any other operand is true or, while its variable is open, undecided.
-  const result = combine(candidates.flat(), false, valueOfOperand);
+  const result = combine(candidates, false, (operands) => combine(operands, false, valueOfOperand));
   if (result === false || (result === true && isDecided)) return result;
   const values = conjunction.all.values().map(valueOfOperand);
   return values.find((value) => typeof value === "object") ?? true;

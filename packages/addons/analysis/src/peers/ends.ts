@@ -16,6 +16,8 @@ import type { Possible } from "./possible.ts";
 export interface Chain extends EndpointPolicies {
   /** Set if the tiers also list policies that may not select the endpoint. */
   readonly selects?: (id: PolicyID) => Condition;
+  /** Set for a chain of a host endpoint that is known to apply the default actions of its tiers, as a workload does. */
+  readonly hasDefaults?: boolean;
 }
 
 /** The way from a Service to one of its backends. */
@@ -42,8 +44,16 @@ export interface Version {
   readonly isHost?: boolean;
   /** Set if the end is reached through a Service. */
   readonly route?: ServiceRoute;
-  /** Returns the end for `Explainer.explain`. Only a possible end uses the arguments. */
-  resolve(assignment: VariableValues, assumed: Pick<ResolvedEnd, "address" | "isMember">): FlowEnd;
+  /**
+   * Returns the end for `Explainer.explain`. Only a possible end uses `assignment` and `assumed`.
+   *
+   * @param tiers Replaces the tiers of `own`.
+   */
+  resolve(
+    assignment: VariableValues,
+    assumed: Pick<ResolvedEnd, "address" | "isMember">,
+    tiers?: readonly TierInfo[],
+  ): FlowEnd;
 }
 
 /** One end of a flow in every state. */
@@ -93,8 +103,7 @@ export function possibleEnd(states: readonly OpenState[], possible: Possible, no
       node,
       own,
       hosts: hostChains(open.state, node, false),
-      resolve(assignment, assumed) {
-        const tiers = filterTiers(own.tiers, (id) => holds(selects(id), assignment));
+      resolve(assignment, assumed, tiers = filterTiers(own.tiers, (id) => holds(selects(id), assignment))) {
         const workload = workloadOf(node, kind === "pod" ? "k8s" : WILDCARD, tiers, own.profiles);
         return { assumed: { ...assumed, workload, host: undefined } };
       },
@@ -112,6 +121,7 @@ export function possibleHostEnd(states: readonly OpenState[], node: string, host
       tiers: filterTiers(open.everyPolicy[stage], (id) => selects(id) !== false),
       profiles: stage === "tiers" ? profiles : [],
       selects,
+      hasDefaults: stage === "tiers" || stage === "forward_tiers",
     }));
     const pod =
       (behind?.spec.facts && possibleEnd(states, behind, node).versions[index]) ?? unprotected(open, [], node);
@@ -121,9 +131,9 @@ export function possibleHostEnd(states: readonly OpenState[], node: string, host
       node,
       hosts,
       isHost: !behind,
-      resolve(assignment, assumed) {
+      resolve(assignment, assumed, tiers) {
         open.assumeHostPolicies(node, profiles, (id) => holds(selects(id), assignment));
-        return behind ? pod.resolve(assignment, assumed) : asHost(node, assumed);
+        return behind ? pod.resolve(assignment, assumed, tiers) : asHost(node, assumed);
       },
     };
   });

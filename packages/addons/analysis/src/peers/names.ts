@@ -1,11 +1,11 @@
 import { formatCidr } from "@bulrush/ip";
 import { NAMESPACE_LABEL } from "@bulrush/model";
+import type { PlacedEnd } from "./candidate-flow.ts";
 import type { AnalyzedCluster } from "./cluster.ts";
 import { CLUSTER_DNS } from "./cluster-dns.ts";
 import { type VariableValues, WILDCARD } from "./conditions.ts";
 import type { PartyMember, Party } from "./parties.ts";
 import { describePossiblePeer } from "./possible.ts";
-import type { PlacedEnd } from "./search.ts";
 
 /** One end of a flow as a reader sees it. */
 export interface Named {

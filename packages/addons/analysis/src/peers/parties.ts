@@ -218,7 +218,10 @@ function endpointEnd(states: readonly OpenState[], endpoints: EndpointVersions):
     if (resolved.host) return hostVersion(open, resolved.host.name, addresses, end);
     const node = resolved.workload?.id.hostname;
     const namespace = /^([^/]+)\//.exec(resolved.workload?.id.workload ?? "")?.[1];
-    return { addresses, node, namespace, own: chain, hosts, resolve: () => end };
+    const workload = must(resolved.workload, "workload");
+    const resolve: Version["resolve"] = (_assignment, _assumed, tiers) =>
+      tiers ? { assumed: { ...resolved, workload: { ...workload, endpoint: { ...workload.endpoint, tiers } } } } : end;
+    return { addresses, node, namespace, own: chain, hosts, resolve };
   });
   return { name: nameOf(states, endpoints), versions };
 }

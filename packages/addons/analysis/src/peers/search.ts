@@ -1,20 +1,20 @@
 import { getOrInsert, must } from "@bulrush/base";
-import { type Address, type Family, parseAddress, parseCidr } from "@bulrush/ip";
+import { type Family, parseCidr } from "@bulrush/ip";
 import type { Direction } from "@bulrush/model";
 import type { DataplaneRule } from "@bulrush/proto";
-import { type Flow, type FlowVerdict, parseFlowProtocol, resolveFlow } from "@bulrush/verdict";
-import type { ExternalClass } from "../classes/external-addresses.ts";
+import { type FlowVerdict, parseFlowProtocol } from "@bulrush/verdict";
 import { TrafficClassifier } from "../classes/traffic-classes.ts";
 import { samplePacket, type Traffic } from "../classes/traffic-set.ts";
-import { type Branches, branchesOf, Cases } from "./cases.ts";
+import { addressOf, type Candidate, type Chains, flowIn, NOTHING_ASSIGNED, type PlacedEnd } from "./candidate-flow.ts";
+import { type Branches, Cases } from "./cases.ts";
 import { Changes } from "./changes.ts";
 import type { AnalyzedCluster } from "./cluster.ts";
-import { and, type VariableValues, type Condition, holds, or } from "./conditions.ts";
+import { and, type VariableValues, type Condition, or } from "./conditions.ts";
 import { Distinctions, type Role } from "./distinctions.ts";
-import { type End, type Version, visibleAddresses } from "./ends.ts";
+import { type End, visibleAddresses } from "./ends.ts";
 import { mayMatchEnd, mayMatchTraffic, type References } from "./possible-matches.ts";
 import type { Step } from "./side-difference.ts";
-import { type Side, sideOf, type Stage } from "./sides.ts";
+import { narrowStages, type Side, sideOf } from "./sides.ts";
 import { mayHold, solutions } from "./solutions.ts";
 
 /** The number of steps that count as one flow. A step tests one rule against a packet, or one label against a selector. */
@@ -22,38 +22,19 @@ const STEPS_PER_FLOW = 100;
 /** A search may always take this many steps, because its first flows need more than their share. */
 const MIN_STEPS = 1_000_000;
 const MIN_ATTEMPTS = 10_000;
-const NOTHING_ASSIGNED: VariableValues = new Map();
 
 /** Thrown when a search reaches its limit. */
 export class LimitReached extends Error {}
 
-/** An end, with the address that a possible end is supposed to have. */
-export interface PlacedEnd {
-  readonly end: End;
-  readonly address?: Address | undefined;
-  /** Set if the address is not the ordinary one, which the fewest rules list. */
-  readonly network?: ExternalClass | undefined;
-}
-
 /** A flow that one state allows and the other does not. */
-export interface Difference {
-  readonly source: PlacedEnd;
-  readonly destination: PlacedEnd;
-  readonly family: Family;
-  readonly traffic: Traffic;
+export interface Difference extends Candidate {
   /** The verdict in each state. It is undefined if an end does not exist there. */
   readonly verdicts: readonly (FlowVerdict | undefined)[];
   /** Yields labels of the possible ends for which the same rules decide. Valid only during the visit. */
   readonly assignments: () => IteratorObject<VariableValues>;
 }
 
-/** One class of packets between two ends. */
-type Candidate = Omit<Difference, "verdicts" | "assignments">;
-
 type EndReferences = Readonly<Record<Role, References>>;
-
-/** The chains of each side in each state. */
-type Chains = Readonly<Record<Direction, Side["chains"]>>;
 
 /**
  * Finds the flows between two ends whose verdict differs between the states. Every verdict comes from
@@ -110,15 +91,18 @@ export class Search {
       for (const source of sources) {
         const references = this.#referencesOf(source, destination, family);
         // The ports of the other rules would multiply the flows of every peer by the ports of all others.
-        const rules = [...egress.rules, ...ingress.rules].filter(ruleFilter(references, from, to));
+        const isReachable = ruleFilter(references, from, to);
+        const rules = [...egress.rules.filter(isReachable), ...ingress.rules.filter(isReachable)];
         this.#spend(egress.rules.length + ingress.rules.length);
         const reachable = new Set(rules);
-        const chains = { egress: withRules(egress, reachable), ingress: withRules(ingress, reachable) };
+        const narrow = ({ chains }: Side): Side["chains"] =>
+          chains.map((ofState) => ofState.map((stages) => narrowStages(stages, (rule) => reachable.has(rule))));
+        const chains = { egress: narrow(egress), ingress: narrow(ingress) };
         for (const traffic of this.#trafficClasses(source, destination, family, rules)) {
           const candidate = { source, destination, family, traffic };
-          const mayDiffer = steps === undefined || this.#matchesAny(steps, candidate, references);
-          if (mayDiffer === false || !mayHold([mayDiffer], this.#spend)) continue;
-          if (this.#compare(candidate, chains, mayDiffer, direction, visit)) return true;
+          const matches = steps === undefined ? [true] : this.#matches(steps, candidate, references);
+          if (matches.length === 0 || !mayHold([or(...matches)], this.#spend)) continue;
+          if (this.#compare(candidate, chains, matches, direction, visit)) return true;
         }
       }
     return false;
@@ -156,8 +140,8 @@ export class Search {
     return { src: referencesAt(source, "src"), dst: referencesAt(destination, "dst") };
   }
 
-  /** Returns a condition on the labels of the ends that holds whenever a candidate matches one of the steps. */
-  #matchesAny(steps: readonly Step[], candidate: Candidate, references: EndReferences): Condition {
+  /** Returns conditions on the labels of the ends, of which one holds whenever a candidate matches one of the steps. */
+  #matches(steps: readonly Step[], candidate: Candidate, references: EndReferences): Condition[] {
     this.#spend(steps.length);
     const { source, destination, family, traffic } = candidate;
     const { protocol: name, port, sourcePort } = samplePacket(traffic);
@@ -175,7 +159,7 @@ export class Search {
         );
       return and(selects, matchesEnd(source, "src", sourcePort), matchesEnd(destination, "dst", port));
     });
-    return or(...conditions);
+    return conditions.filter((condition) => condition !== false);
   }
 
   #placements(end: End, role: Role, rules: readonly DataplaneRule[], family: Family, inPools: boolean): PlacedEnd[] {
@@ -192,16 +176,17 @@ export class Search {
     ];
   }
 
-  /** @param mayDiffer A condition that holds for all labels for which the states differ. */
+  /** @param matches One of these holds for all labels for which the states differ. */
   #compare(
     candidate: Candidate,
     chains: Chains,
-    mayDiffer: Condition,
+    matches: readonly Condition[],
     direction: Direction,
     visit: (found: Difference) => boolean,
   ): boolean {
-    const flows = this.#cluster.states.map((_, index) => this.#flowIn(index, candidate, chains));
-    const cases = new Cases((conditions, wanted) => this.#solutions(conditions, wanted), this.#spend, mayDiffer);
+    const flows = this.#cluster.states.map((open, index) => flowIn(open, index, candidate, chains, this.#spend));
+    const cases = new Cases((conditions, wanted) => this.#solutions(conditions, wanted), this.#spend, matches);
+    const mayDiffer = or(...matches);
     const assignments = (): IteratorObject<VariableValues> => this.#solutions(cases.conditions, mayDiffer);
     let isStopped = false;
     const differs = (): boolean => {
@@ -209,9 +194,9 @@ export class Search {
       this.flows++;
       const assignment = cases.conditions.length === 0 ? NOTHING_ASSIGNED : assignments().find(() => true);
       if (assignment === undefined) return false;
-      const verdicts = flows.map((flow) => flow?.explain(assignment));
-      for (const verdict of verdicts) this.#spend(stepsOf(verdict));
-      if ((verdicts[0]?.verdict === "allow") === (verdicts[1]?.verdict === "allow")) return false;
+      const decisions = flows.map((flow) => flow?.decide(assignment));
+      if ((decisions[0]?.verdict === "allow") === (decisions[1]?.verdict === "allow")) return false;
+      const verdicts = decisions.map((decision, index) => decision && flows[index]?.explain(assignment, decision));
       isStopped = visit({ ...candidate, verdicts, assignments });
       return true;
     };
@@ -219,46 +204,6 @@ export class Search {
     const branches = (side: Direction): Branches[] => flows.flatMap((flow) => flow?.branches(side) ?? []);
     const peers = branches(direction === "egress" ? "ingress" : "egress");
     return cases.split(branches(direction), () => cases.split(peers, differs) && isStopped);
-  }
-
-  /** Returns a candidate flow in one state, or undefined if an end does not exist there. */
-  #flowIn(
-    index: number,
-    { source, destination, family, traffic }: Candidate,
-    allChains: Chains,
-  ): CandidateFlow | undefined {
-    const open = must(this.#cluster.states[index], "state");
-    const from = source.end.versions[index];
-    const to = destination.end.versions[index];
-    if (from === undefined || to === undefined || to.route?.nodes?.includes(from.node) === false) return undefined;
-    const header = { ...samplePacket(traffic), ipVersion: family, ...(to.route?.port && { port: to.route.port }) };
-    const fromAddress = addressOf(source, from, family);
-    const toAddress = addressOf(destination, to, family);
-    const membership = (setId: string, address: Address | undefined): Condition => {
-      const [{ end }, port] = address === toAddress ? [destination, header.port] : [source, header.sourcePort];
-      if (end.possible === undefined || (address !== toAddress && address !== fromAddress)) return false;
-      return end.possible.isIn(index, open.describeIpSet(setId), parseFlowProtocol(header.protocol, family), port);
-    };
-    const flowFor = (assignment: VariableValues): Flow => {
-      const resolve = ({ end }: PlacedEnd, version: Version, address: Address | undefined) =>
-        version.resolve(assignment, {
-          address,
-          isMember: end.possible && ((setId) => holds(membership(setId, address), assignment)),
-        });
-      const ends = { source: resolve(source, from, fromAddress), destination: resolve(destination, to, toAddress) };
-      return to.route?.apply({ ...ends, ...header }, from) ?? { ...ends, ...header };
-    };
-    const explain = (assignment: VariableValues): FlowVerdict => open.explainer.explain(flowFor(assignment));
-    const branches = (side: Direction): Branches[] => {
-      const chains = allChains[side][index] ?? [];
-      if (chains.length === 0) return [];
-      let { packet } = resolveFlow(open.state, flowFor(NOTHING_ASSIGNED));
-      if (from.isHost && !source.end.possible)
-        packet = { ...packet, source: parseAddress(explain(NOTHING_ASSIGNED).sourceNode?.address ?? "") };
-      for (const { lists } of chains.flat()) for (const { rules } of lists) this.#spend(rules.length);
-      return chains.map((stages) => branchesOf(open, stages, packet, membership));
-    };
-    return { explain, branches };
   }
 
   #solutions(conditions: readonly Condition[], wanted?: Condition): Generator<VariableValues> {
@@ -288,36 +233,9 @@ function ruleFilter({ src, dst }: EndReferences, from: End, to: End): (rule: Dat
   return (rule) => mayMatchEnd(rule, "src", src, fromIsIn) === true && mayMatchEnd(rule, "dst", dst, toIsIn) === true;
 }
 
-/** Returns the chains of a side with only the given rules. */
-function withRules({ chains }: Side, kept: ReadonlySet<DataplaneRule>): Side["chains"] {
-  const filter = (stage: Stage): Stage => ({
-    ...stage,
-    lists: stage.lists
-      .filter(({ rules }) => rules.some((rule) => kept.has(rule)))
-      .map((list) => ({ ...list, rules: list.rules.filter((rule) => kept.has(rule)) })),
-  });
-  return chains.map((ofState) => ofState.map((stages) => stages.map(filter)));
-}
-
-/** Returns the number of rules that were tested for a verdict. */
-function stepsOf({ egress, ingress, hosts = [] }: Partial<FlowVerdict> = {}): number {
-  return [egress, ingress, ...hosts].reduce((sum, side) => sum + (side?.steps.length ?? 0), 0);
-}
-
 /** Restricts traffic classes to the port of a Service. Only their source ports remain to tell them apart. */
 function atPortOf({ traffic }: End, classes: readonly Traffic[]): readonly Traffic[] {
   if (traffic === undefined) return classes;
   const own = classes.filter(({ protocol }) => protocol === traffic.protocol);
   return [...new Map(own.map((it) => [JSON.stringify(it.sourcePorts), { ...it, ...traffic }])).values()];
-}
-
-function addressOf({ address }: PlacedEnd, version: Version | undefined, family: Family): Address | undefined {
-  return address ?? version?.addresses.find((each) => each.family === family);
-}
-
-/** A flow in one state, whose ends may have unknown labels. */
-interface CandidateFlow {
-  readonly explain: (assignment: VariableValues) => FlowVerdict;
-  /** Returns the branches of each chain on one side of the flow. */
-  readonly branches: (side: Direction) => Branches[];
 }

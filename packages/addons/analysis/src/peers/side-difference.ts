@@ -33,7 +33,7 @@ export function differenceOf({ chains: [before = [], after = []] }: Side, spend:
   const changed: Step[] = [];
   const unchangedBySet = new Map<string, Step[]>();
   for (const [position, stages] of before.entries()) {
-    const versions = [stages, must(after[position], "chain")];
+    const versions = [stages, must(after[position], "chain")].map((each) => each.map(withoutFinalDenies));
     const lists = versions.map(listsByKey);
     const [oldOrder, newOrder] = lists.map((own, index) => [...own.keys()].filter((key) => lists[1 - index]?.has(key)));
     if (!sameValue(oldOrder, newOrder)) return undefined;
@@ -53,11 +53,23 @@ export function differenceOf({ chains: [before = [], after = []] }: Side, spend:
           }
         }
         // If a policy of both states selects the end, the tier's default action applies in both.
-        const endsOnlyHere = !stage.isTransparent && and(or(...unshared), not(or(...shared)));
+        const endsOnlyHere = stage.otherwise !== "pass" && and(or(...unshared), not(or(...shared)));
         if (endsOnlyHere !== false && mayHold([endsOnlyHere], spend)) changed.push({ index, selects: endsOnlyHere });
       }
   }
   return { changed, unchangedBySet };
+}
+
+/** Removes the rules at the end of a tier that deny a packet which the tier's default action would deny too. */
+function withoutFinalDenies(stage: Stage): Stage {
+  if (stage.otherwise !== "deny") return stage;
+  const letsThrough = ({ action }: DataplaneRule): boolean => action !== "deny" && action !== "log";
+  const last = stage.lists.findLastIndex(({ rules }) => rules.some(letsThrough));
+  const trim = (list: RuleList): RuleList => ({
+    ...list,
+    rules: list.rules.slice(0, list.rules.findLastIndex(letsThrough) + 1),
+  });
+  return { ...stage, lists: stage.lists.map((list, i) => (i < last ? list : trim(list))) };
 }
 
 function listsByKey(stages: readonly Stage[]): Map<string, RuleList> {

@@ -2,18 +2,23 @@
 import { must } from "@bulrush/base";
 import { policyIdText } from "@bulrush/calc";
 import type { Direction } from "@bulrush/model";
-import type { DataplaneRule } from "@bulrush/proto";
+import type { DataplaneRule, PolicyID, TierInfo } from "@bulrush/proto";
 import { builtInMatches, isNodeAddress, ruleListOf } from "@bulrush/verdict";
 import { chainRules } from "../classes/policy-chain.ts";
 import type { AnalyzedCluster } from "./cluster.ts";
-import { type Condition, or } from "./conditions.ts";
+import { type Condition, holds, or, type VariableValues, WILDCARD } from "./conditions.ts";
 import type { Chain, End, Version } from "./ends.ts";
 import type { OpenState } from "./open-state.ts";
+
+/** A policy that does not exist. It has no rules, but makes the default action of its tier apply. */
+const EMPTY_POLICY: PolicyID = { kind: "GlobalNetworkPolicy", namespace: "", name: WILDCARD };
 
 /** The rules of a policy or profile in one direction. */
 export interface RuleList {
   /** Has the name and the order of the policy. */
   readonly key: string;
+  /** Absent for a profile. */
+  readonly id?: PolicyID;
   readonly selects: Condition;
   readonly rules: readonly DataplaneRule[];
 }
@@ -22,11 +27,16 @@ export interface RuleList {
 export interface Stage {
   /** Has the name, the order and the default action of the tier. */
   readonly key: string;
+  /** Absent for a profile. */
+  readonly tier?: TierInfo;
   readonly lists: readonly RuleList[];
   /** The condition under which the tier's default action applies to a packet that no rule matches. */
   readonly end: Condition;
-  /** Whether such a packet always continues as if the stage were empty. */
-  readonly isTransparent: boolean;
+  /**
+   * What then happens to the packet. It can be "unknown" at a host endpoint, where it depends on the chain, and on whether
+   * the chain has any policy.
+   */
+  readonly otherwise: "pass" | "deny" | "unknown";
 }
 
 /** The policy that one end applies to its egress or its ingress. */
@@ -67,6 +77,27 @@ export function sideOf(cluster: AnalyzedCluster, end: End, direction: Direction)
   };
 }
 
+/** Returns stages with only the rules that `isKept` accepts. Their default actions apply to the same ends as before. */
+export function narrowStages(stages: readonly Stage[], isKept: (rule: DataplaneRule) => boolean): Stage[] {
+  return stages.map((stage) => {
+    const lists = stage.lists.filter(({ rules }) => rules.some(isKept));
+    return { ...stage, lists: lists.map((list) => ({ ...list, rules: list.rules.filter(isKept) })) };
+  });
+}
+
+/**
+ * Returns the tiers of a workload with only the policies that narrowed stages have. A packet that none of the other
+ * policies' rules matches gets the same verdict, from the same rule or default action.
+ */
+export function tiersOf(stages: readonly Stage[], assignment: VariableValues): TierInfo[] {
+  return stages.flatMap(({ tier, lists, end }) => {
+    if (tier === undefined || !holds(end, assignment)) return [];
+    const selecting = lists.filter(({ selects }) => holds(selects, assignment));
+    const ids = [...selecting.flatMap(({ id }) => id ?? []), EMPTY_POLICY];
+    return { ...tier, ingress_policies: ids, egress_policies: ids };
+  });
+}
+
 /** Returns an end's chains with the direction in which each applies. A host that forwards traffic applies both. */
 function chainsOf({ own, hosts, isHost }: Version, direction: Direction): (readonly [Chain, Direction])[] {
   const directions = isHost ? [direction] : (["ingress", "egress"] as const);
@@ -84,19 +115,21 @@ function stagesOf(open: OpenState, chain: Chain, direction: Direction, isWorkloa
       const selects = chain.selects?.(id) ?? true;
       if (selects === false) return [];
       const name = policyIdText(id);
-      return { key: `${name} ${open.orders.get(name)}`, selects, rules: policies.get(name)?.policy[field] ?? [] };
+      return { key: `${name} ${open.orders.get(name)}`, id, selects, rules: policies.get(name)?.policy[field] ?? [] };
     });
+    const action = tier.default_action === "Pass" ? "pass" : "deny";
+    const isKnown = isWorkload || (chain.hasDefaults === true && action === "deny");
     return {
       key: `tier ${tier.name} ${open.orders.get(tier.name)} ${tier.default_action}`,
+      tier,
       lists,
       end: or(...lists.map(({ selects }) => selects)),
-      // A stage of a host endpoint also depends on whether it has any policy.
-      isTransparent: isWorkload && tier.default_action === "Pass",
+      otherwise: isKnown ? action : "unknown",
     };
   });
   const ofProfiles = chain.profiles.map((name): Stage => {
     const list = { key: name, selects: true, rules: profiles.get(name)?.[field] ?? [] };
-    return { key: `profile ${name}`, lists: [list], end: false, isTransparent: true };
+    return { key: `profile ${name}`, lists: [list], end: false, otherwise: "pass" };
   });
   return [...ofTiers, ...ofProfiles];
 }

@@ -62,23 +62,39 @@ export function* solutions(
     reads++;
     return assignment.has(id) ? assignment.get(id) : preferred[0];
   };
-  const decided = (variable: Variable): Reading =>
-    assignment.has(variable.id) ? assignment.get(variable.id) : variable;
-  /** Returns true if the assignment is a solution, false if no extension of it is, or else the variable to try next. */
-  const check = (): boolean | Variable =>
-    combine(ordered, false, (condition) => evaluate(condition, orDefault) === true || evaluate(condition, decided));
-  function* search(): Generator<VariableValues> {
+  /** The assigned variables that the last evaluation with `decided` has read. */
+  let causes = new Set<string>();
+  const decided = (variable: Variable): Reading => {
+    if (!assignment.has(variable.id)) return variable;
+    causes.add(variable.id);
+    return assignment.get(variable.id);
+  };
+  const valueOf = (condition: Condition): boolean | Variable => {
+    if (evaluate(condition, orDefault) === true) return true;
+    causes = new Set();
+    return evaluate(condition, decided);
+  };
+  /** Yields the solutions that extend the assignment. If there is none, returns the variables whose values prevent it. */
+  function* search(): Generator<VariableValues, ReadonlySet<string> | undefined> {
     reads = 0;
-    const variable = check();
+    const variable = combine(ordered, false, valueOf);
     spend(1 + reads);
-    if (variable === true) yield new Map(assignment);
-    if (typeof variable === "boolean") return;
+    if (variable === false) return causes;
+    if (variable === true) {
+      yield new Map(assignment);
+      return undefined;
+    }
+    let conflict: Set<string> | undefined = new Set();
     const only = required.find((each) => each.variable.id === variable.id);
     for (const value of only ? [only.value] : valuesOf(variable, ordered, spend)) {
       assignment.set(variable.id, value);
-      yield* search();
+      const found = yield* search();
+      conflict = found && conflict?.union(found);
+      // No other value can help. Without this, a conflict at one end would be found again for each label of the other.
+      if (found?.has(variable.id) === false) break;
     }
     assignment.delete(variable.id);
+    return conflict;
   }
   yield* search();
 }
