@@ -2,6 +2,7 @@ import { getOrInsert } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { Direction } from "@bulrush/model";
 import { ruleListOf } from "@bulrush/verdict";
+import { LimitReached } from "../classes/limit-reached.ts";
 import { type Traffic, unionOf } from "../classes/traffic-set.ts";
 import { AnalyzedCluster, type Input } from "../peers/cluster.ts";
 import { Distinctions } from "../peers/distinctions.ts";
@@ -9,7 +10,7 @@ import { Explorer, MAX_ALTERNATIVES, type DifferenceListener } from "../peers/ex
 import { Names } from "../peers/names.ts";
 import { knownParties, type Party } from "../peers/parties.ts";
 import { PossibleParties } from "../peers/possible-parties.ts";
-import { LimitReached, Search } from "../peers/search.ts";
+import { Search } from "../peers/search.ts";
 import { CONNECTIVITY_LIMITS } from "./compute-connectivity.ts";
 import type { Connectivity, ConnectivityOptions, Listing, Peer } from "./connectivity.ts";
 

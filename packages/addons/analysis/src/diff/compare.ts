@@ -1,12 +1,13 @@
 import type { Family } from "@bulrush/ip";
 import { allNodeAddresses, nodeAddresses, type NodeResource, sameValue } from "@bulrush/model";
+import { LimitReached } from "../classes/limit-reached.ts";
 import { netsOf } from "../classes/policy-chain.ts";
 import { AnalyzedCluster, type Input } from "../peers/cluster.ts";
 import { Explorer } from "../peers/explore.ts";
 import type { OpenState } from "../peers/open-state.ts";
 import { type KnownParties, knownParties, type Party } from "../peers/parties.ts";
 import { PossibleParties } from "../peers/possible-parties.ts";
-import { LimitReached, Search } from "../peers/search.ts";
+import { Search } from "../peers/search.ts";
 import { changedServices } from "../peers/services.ts";
 import { ChangeTable } from "./change-table.ts";
 import type { Comparison } from "./comparison.ts";

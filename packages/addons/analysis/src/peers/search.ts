@@ -3,6 +3,7 @@ import { type Family, parseCidr } from "@bulrush/ip";
 import type { Direction } from "@bulrush/model";
 import type { DataplaneRule } from "@bulrush/proto";
 import { type FlowVerdict, parseFlowProtocol } from "@bulrush/verdict";
+import { LimitReached } from "../classes/limit-reached.ts";
 import { TrafficClassifier } from "../classes/traffic-classes.ts";
 import { samplePacket, type Traffic } from "../classes/traffic-set.ts";
 import { addressOf, type Candidate, type Chains, flowIn, NOTHING_ASSIGNED, type PlacedEnd } from "./candidate-flow.ts";
@@ -22,9 +23,6 @@ const STEPS_PER_FLOW = 100;
 /** A search may always take this many steps, because its first flows need more than their share. */
 const MIN_STEPS = 1_000_000;
 const MIN_ATTEMPTS = 10_000;
-
-/** Thrown when a search reaches its limit. */
-export class LimitReached extends Error {}
 
 /** A flow that one state allows and the other does not. */
 export interface Difference extends Candidate {
