@@ -1,7 +1,7 @@
 export { type AddressOwner, ownerOfAddresses } from "./graph/address-releases.ts";
 export { CalcGraph, type CalcGraphOptions, type IpSetDescription } from "./graph/calc-graph.ts";
 export type { CalcMessage } from "./graph/message.ts";
-export { type CalcGraphConfig, guardLimits, type GuardLimits } from "./graph/config.ts";
+export { type CalcGraphConfig, guardLimits } from "./graph/config.ts";
 export { probeGraphConfig, probeSettings } from "./graph/probe-config.ts";
 export { labelMatcher } from "./labels/label-matcher.ts";
 export { compareOrders, compareTiers, isNormal, orderTiers } from "./policy/tier-lists.ts";

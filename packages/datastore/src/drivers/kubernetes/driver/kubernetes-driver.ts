@@ -213,7 +213,7 @@ export class KubernetesDriver implements DatastoreDriver {
   }
 
   async #awaitAllocations(signal: AbortSignal): Promise<void> {
-    const lists = this.#allocationLists?.values() ?? [];
+    const lists = [...(this.#allocationLists?.values() ?? [])];
     this.#allocationLists = undefined;
     await abortable(Promise.all(lists), signal);
   }
