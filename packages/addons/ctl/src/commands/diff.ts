@@ -66,7 +66,11 @@ export const diff: Command = withOutputFormat({
     },
     { name: "render-each", value: "GLOB", doc: "Run --render once for each path that matches, with the path as $1." },
     { name: "enforce-staged", doc: "Enforce staged policies in the proposed state." },
-    { name: "max-flows", value: "N", doc: `Maximum number of flows to evaluate. Default: ${DEFAULT_MAX_FLOWS}.` },
+    {
+      name: "max-flows",
+      value: "N",
+      doc: `Maximum number of flows to evaluate. It also limits the tests of rules and labels to 100 times as many. Default: ${DEFAULT_MAX_FLOWS}.`,
+    },
     {
       name: "recorded-only",
       doc: "Check only recorded connections. Exit with 1 if one breaks, and with 2 if that is unknown.",
