@@ -57,9 +57,9 @@ describe("readRuleCounters()", () => {
 
   it("finds the tier and direction in the shared chain of a run of tiers", () => {
     const rules: readonly CountedRule[] = [
-      { chain: "filter-cali-ti-hash", comment: "Start of tier security" },
-      { chain: "filter-cali-ti-hash", target: "filter-cali-pi-gnp/a" },
-      { chain: "filter-cali-ti-hash", comment: "End of tier security", ...count(2) },
+      { chain: "filter-cali-ri-hash", comment: "Start of tier security" },
+      { chain: "filter-cali-ri-hash", target: "filter-cali-pi-gnp/a" },
+      { chain: "filter-cali-ri-hash", comment: "End of tier security", ...count(2) },
       { chain: "filter-cali-pi-gnp/a", comment: "rule 0", ...count(3) },
     ];
     const counters = readRuleCounters({ rules: (family) => (family === "ip" ? [...rules] : []) });
@@ -67,6 +67,11 @@ describe("readRuleCounters()", () => {
       "security||ingress|End of tier security|2",
       "security|gnp/a|ingress|rule 0|3",
     ]);
+  });
+
+  it("does not take a dispatch chain for an endpoint's", () => {
+    const rules = [{ chain: "filter-cali-to-wl-dispatch", comment: "Unknown interface", ...count(2) }];
+    assert.deepEqual(readRuleCounters({ rules: () => rules }), []);
   });
 
   it("sums counters across IP families, hooks and endpoints", () => {

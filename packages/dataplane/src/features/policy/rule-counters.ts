@@ -20,9 +20,9 @@ const TABLE = "calico";
 /** Patterns for the chain names that render/names.ts generates. */
 const POLICY_CHAIN = /^(?:raw|mangle|filter)-cali-(pi|po|pri|pro)-(.+)$/;
 /** The chain of a run of tiers holds a part of its endpoints' rules. */
-const ENDPOINT_CHAIN = /^(?:raw|mangle|filter)-cali-(tw|fw|tl|fl|tr|fr|th|fh|thfw|fhfw|ti|to)-/;
+const ENDPOINT_CHAIN = /^(?:raw|mangle|filter)-cali-(tw|fw|tl|fl|tr|fr|th|fh|thfw|fhfw|ri|ro)-/;
 const GROUP_CHAIN = /^(?:raw|mangle|filter)-cali-(gi|go)-/;
-const INGRESS: ReadonlySet<string> = new Set(["pi", "pri", "tw", "tl", "tr", "fh", "fhfw", "ti"]);
+const INGRESS: ReadonlySet<string> = new Set(["pi", "pri", "tw", "tl", "tr", "fh", "fhfw", "ri"]);
 const TIER_START = "Start of tier ";
 const TIER_END = "End of tier ";
 

@@ -146,5 +146,5 @@ export function tierRunChain(direction: Direction, run: TierRun): string {
   const lines = run.map(({ name, defaultAction, groups }) =>
     [name, defaultAction, ...groups.map((group) => groupChain(direction, group))].join(" "),
   );
-  return `${direction === "ingress" ? "cali-ti-" : "cali-to-"}${digestOf(lines.join("\n"))}`;
+  return `${direction === "ingress" ? "cali-ri-" : "cali-ro-"}${digestOf(lines.join("\n"))}`;
 }
