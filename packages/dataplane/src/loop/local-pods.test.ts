@@ -156,6 +156,23 @@ for (const plugin of ["ptp", "calico"] as const)
       assert.ok(host.flows.deleted.includes(addressOf(6)));
     });
 
+    for (const RouteSyncDisabled of ["true", "false"])
+      it(`inherits no connection of an address that awaits its sweep (RouteSyncDisabled: ${RouteSyncDisabled})`, async () => {
+        await startNode({ settings: { RouteSyncDisabled } });
+        for (const pod of [1, 2, 4]) await stopPod(pod);
+        const [source, destination] = [addressOf(3), "10.65.1.9"];
+        const original = { source, destination, sourcePort: 40_000, destinationPort: 80 };
+        const reply = { source: destination, destination: source, sourcePort: 80, destinationPort: 40_000 };
+        const tcp = { sawHandshake: true, isClosed: false };
+        host.flows.tracked = [{ family: 4, protocol: 6, original, reply, status: 6, mark: 0, zone: 0, tcp }];
+        await stopPod(3);
+        await addVeth(3);
+        assert.equal(host.flows.tracked.length, 1);
+        const reassigned: ToDataplane = { msg: "AddressesReleased", addresses: [], reassigned: [source] };
+        await host.send(dataplane, report(3, "unpublished"), endpointOf(3), reassigned);
+        assert.deepEqual(host.flows.tracked, []);
+      });
+
     for (const TerminateDeniedConnections of ["true", "false"])
       it(`loses a denied flow that predates it within 15 s (revocation: ${TerminateDeniedConnections})`, async () => {
         await startNode({ settings: { TerminateDeniedConnections } });
