@@ -6,7 +6,7 @@ import type { FlowBatch } from "../../api/flow-record.ts";
 import type { Host } from "../../core/reconciler.ts";
 import type { FlowSockets, Kernel } from "../../kernel/kernel.ts";
 import { BatchWriter } from "./batch-writer.ts";
-import { FlowJudge, type JudgeOptions } from "./flow-judge.ts";
+import { changesPolicy, FlowJudge, type JudgeOptions } from "./flow-judge.ts";
 import { FlowWindow } from "./flow-window.ts";
 import { LocalPods } from "./local-pods.ts";
 import { addressAt, FIRST_UNPRIVILEGED_PORT, isTranslated, packetKey, type Tally, type TallyPart } from "./tally.ts";
@@ -116,6 +116,8 @@ export class FlowCapture {
   #hasLostEvents = false;
   /** Whether the waiting events could be read during this batch of messages. Undefined until it is tried. */
   #hasDrained: boolean | undefined;
+  /** True during the long pause after an idle poll. */
+  #isIdle = false;
   /** Set while the capture runs. */
   #cancel: CancelTimer | undefined;
 
@@ -141,11 +143,17 @@ export class FlowCapture {
   }
 
   onUpdate(message: ToDataplane): void {
+    if (changesPolicy(message)) this.#beforeRevision();
     this.pods.onUpdate(message);
     this.judge.onUpdate(message);
     if (message.msg === "HostEndpointUpdate")
       this.#hostEndpoints.set(message.id, message.endpoint.untracked_tiers.length > 0);
     else if (message.msg === "HostEndpointRemove") this.#hostEndpoints.delete(message.id);
+  }
+
+  onInterfaceEvent(): void {
+    this.#beforeRevision();
+    this.judge.invalidate();
   }
 
   /** Call it after each batch of messages, once the state is complete. The first call starts the capture. */
@@ -174,6 +182,7 @@ export class FlowCapture {
   }
 
   #schedule(delayMs: number): void {
+    this.#isIdle = delayMs === POLL_MS.idle;
     this.#cancel = this.#options.clock.after(delayMs, () => {
       const nextDelayMs = this.#guard(() => this.#poll());
       this.#schedule(nextDelayMs ?? POLL_MS.busy);
@@ -244,6 +253,20 @@ export class FlowCapture {
     this.#period.fromMs = this.#period.toMs;
     const capacity = this.#sources[0]?.reader?.capacity ?? Infinity;
     return wasBehind || work > CHUNK_EVENTS || events > capacity * BUSY_BUFFER_SHARE ? "busy" : "idle";
+  }
+
+  /**
+   * The long pause relies on known flows, which a new revision forgets. Their events are read while that is still cheap,
+   * and the pause is cut short. Otherwise, a handover would find more work than it has time for.
+   */
+  #beforeRevision(): void {
+    if (this.#cancel === undefined || !this.#isIdle || !this.window.hasKnownFlows) return;
+    this.#guard(() => {
+      this.#refresh();
+      this.#read(SLICE_MS, CHUNK_EVENTS);
+    });
+    this.#cancel();
+    this.#schedule(POLL_MS.busy);
   }
 
   /** Events carry no time, so those that wait must be read while their pod still has its address and its policies. */

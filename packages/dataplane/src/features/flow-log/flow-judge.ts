@@ -25,6 +25,11 @@ const MAX_CHARGE_MS = 10;
 const POLICY_MESSAGE =
   /^(?:Active|IPSet|WorkloadEndpoint|HostEndpoint|HostMetadata|IPAMPool|Encapsulation|UnknownPods)/;
 
+/** Returns true if a new policy revision follows the message. */
+export function changesPolicy({ msg }: ToDataplane): boolean {
+  return msg !== "IPSetDeltaUpdate" && POLICY_MESSAGE.test(msg);
+}
+
 export interface JudgeOptions extends Pick<Host, "config"> {
   readonly clock: Clock;
   /** Returns the current policy. The result must follow later changes to the members of IP sets. */
@@ -66,8 +71,8 @@ export class FlowJudge {
 
   onUpdate(message: ToDataplane): void {
     this.#hasSeenStaged ||= message.msg === "ActivePolicyUpdate" && isStaged(message.id);
-    if (message.msg !== "IPSetDeltaUpdate") this.#isStale ||= POLICY_MESSAGE.test(message.msg);
-    else if (this.#cache.size > 0)
+    this.#isStale ||= changesPolicy(message);
+    if (message.msg === "IPSetDeltaUpdate" && this.#cache.size > 0)
       for (const member of [...message.added_members, ...message.removed_members]) {
         const [, address] = /^([^/,]+)(?:$|,|\/128|(?<=\.\d+)\/32)/.exec(member) ?? [];
         if (address === undefined || this.#moved.size >= MAX_CACHED) return this.#cache.clear();

@@ -347,6 +347,22 @@ test("a known flow's connections stay with the pod of their time, although many 
   assert.deepEqual(gaps, []);
 });
 
+for (const change of ["a policy", "a link"])
+  test(`a handover loses no connection of a known flow if ${change} has just changed and the host stalls`, async () => {
+    const { collect, connect, dataplane, establish, events, host } = await start();
+    const flow = tcp(POD, OTHER_POD, 80);
+    await establish(flow);
+    for (let i = 0; i < 250; i++) connect(flow);
+    const monotonicMs = host.clock.monotonicMs.bind(host.clock);
+    events.unshift(() => void (host.clock.monotonicMs = () => monotonicMs() + 100));
+    if (change === "a link") host.routes.setLink(9, "other0");
+    const earlier = change === "a policy" ? [policy(OPEN, [rule("allow")])] : [];
+    await host.send(dataplane, ...earlier, { msg: "WorkloadEndpointRemove", id: workload("a").id });
+    const { flows, gaps } = await collect();
+    const opened = flows.filter(({ workload }) => workload === "default/a");
+    assert.deepEqual([opened.reduce((sum, { count }) => sum + count, 0), gaps], [250, []]);
+  });
+
 test("counts stay exact with more recurring flows than are remembered, and at a stop", async () => {
   const { collect, connect, dataplane } = await start();
   const totals = new Map<string, number>();

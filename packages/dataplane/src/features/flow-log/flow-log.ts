@@ -103,7 +103,7 @@ export class FlowLog implements Reconciler {
   }
 
   onInterfaceEvent(): void {
-    this.#capture.judge.invalidate();
+    this.#capture.onInterfaceEvent();
   }
 
   /** Runs before the policy rules change, so that a new pod's first lookup is copied. */

@@ -115,6 +115,10 @@ export class FlowWindow {
     return this.#tallies.length;
   }
 
+  get hasKnownFlows(): boolean {
+    return this.#known.size > 0;
+  }
+
   /** Adds to the tallies of a key. Calls `decode` only for a new key. Throws a NetlinkError if a route lookup fails. */
   add(
     key: string,
