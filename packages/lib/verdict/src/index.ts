@@ -25,7 +25,7 @@ export { hostEndpointNode, hostEndpointsOf, isNodeAddress, type ResolvedEnd } fr
 export { evaluateHosts } from "./flow/host-path.ts";
 export { type MatchContext, matchRule } from "./flow/match-rule.ts";
 export { inNets, netList } from "./flow/net-list.ts";
-export { poolOf, sourceToRemotePod } from "./flow/node-source.ts";
+export { sourceToRemotePod } from "./flow/node-source.ts";
 export {
   type Packet,
   endAddresses,

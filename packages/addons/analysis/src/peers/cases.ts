@@ -1,7 +1,17 @@
 /** Splits the unknown labels of a flow's ends into cases, within each of which the same rules decide the flow. */
 import type { DataplaneRule } from "@bulrush/proto";
 import { matchRule, type Packet } from "@bulrush/verdict";
-import { and, type Condition, holds, keyOf, not, or, type VariableValues } from "./conditions.ts";
+import {
+  and,
+  type Condition,
+  holds,
+  keyOf,
+  not,
+  or,
+  requiredBy,
+  type Requirement,
+  type VariableValues,
+} from "./conditions.ts";
 import type { OpenState } from "./open-state.ts";
 import type { Stage } from "./sides.ts";
 import { mayHold, type Spend } from "./solutions.ts";
@@ -61,6 +71,8 @@ export class Cases {
   readonly conditions: Condition[] = [];
   /** The values that `conditions` give, by the key of each condition without its negation. */
   readonly #values = new Map<string, boolean>();
+  /** The values that `conditions` require. */
+  readonly #required: Requirement[] = [];
   readonly #solve: Solver;
   readonly #spend: Spend;
   readonly #alternatives: readonly Condition[];
@@ -99,13 +111,20 @@ export class Cases {
     let isDone = after(certain);
     for (const branch of skipped.reverse()) {
       this.#pop();
-      if (isDone || this.#contradictsWanted(branch.condition)) continue;
+      if (isDone || this.#needsOtherValue(branch.condition) || this.#contradictsWanted(branch.condition)) continue;
       if (!this.#isSatisfiable(branch.condition, this.#wanted)) continue;
       this.#push(branch.condition);
       isDone = after(branch);
       this.#pop();
     }
     return isDone;
+  }
+
+  /** Once a case has chosen a label, this rules out the policies for its other values without a search. */
+  #needsOtherValue(condition: Condition): boolean {
+    return requiredBy(condition).some(({ variable, value }) =>
+      this.#required.some((each) => each.variable === variable && each.value !== value),
+    );
   }
 
   /** Tests a branch without the other conditions, so that the cost does not grow with their number. */
@@ -143,11 +162,14 @@ export class Cases {
   /** Adds a condition that `#example` satisfies. */
   #push(condition: Condition): void {
     this.conditions.push(condition);
+    for (const requirement of requiredBy(condition)) this.#required.push(requirement);
     this.#values.set(...literalOf(condition));
   }
 
   #pop(): void {
-    const [key] = literalOf(this.conditions.pop() ?? true);
+    const condition = this.conditions.pop() ?? true;
+    this.#required.length -= requiredBy(condition).length;
+    const [key] = literalOf(condition);
     this.#values.delete(key);
   }
 }

@@ -23,7 +23,7 @@ export interface UnknownLabels {
 export type Reading = string | undefined | Variable;
 
 /** The only value of a variable for which a condition can hold. */
-interface Requirement {
+export interface Requirement {
   readonly variable: Variable;
   readonly value: string;
 }
