@@ -1,11 +1,3 @@
-/** What the agent knows about a pod's time before it was matched to its interface. */
-export interface AttachmentHistory {
-  /** False if the pod predates the agent. */
-  readonly isNew: boolean;
-  /** True if the rules already treated the pod's packets as those of an unknown pod, by its interface name or address. */
-  readonly wasRecognized: boolean;
-}
-
 /** Lets the reconcilers that attach local pods keep conntrack entries from passing to an address's next owner. */
 export interface AddressCleanup {
   /**
@@ -17,7 +9,7 @@ export interface AddressCleanup {
    * Records that a pod with these canonical addresses has been matched to its interface. If the pod is new, the addresses
    * that may have an earlier owner's entries become stale. A pod that predates the agent keeps its entries.
    */
-  onAttached(addresses: Iterable<string>, pod: AttachmentHistory): void;
+  onAttached(addresses: Iterable<string>, pod: { readonly isNew: boolean }): void;
   /** Returns true while a local workload has the address and its stale entries could not be deleted yet. */
   isBlocked(address: string): boolean;
 }

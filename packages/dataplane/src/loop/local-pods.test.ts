@@ -115,22 +115,22 @@ for (const plugin of ["ptp", "calico"] as const)
       return { fullApplies: fullApplies.callCount(), walks, routeListings: listings.length };
     }
 
-    it("is replaced with one full apply for each batch of messages, and one walk of conntrack", async (t) => {
+    it("is replaced with one full apply for each batch of messages, and one walk of conntrack for each pod", async (t) => {
       await startNode();
       const work = await countWork(t, async () => {
         await stopPod(1);
         await startPod(PODS + 1);
         await host.advance(8000);
       });
-      assert.deepEqual(work, { fullApplies: 4, walks: 1, routeListings: 0 });
+      assert.deepEqual(work, { fullApplies: 4, walks: 2, routeListings: 0 });
     });
 
-    it("shares a walk with the pods of the next 10 s of a rollout", async (t) => {
+    it("shares a walk with the pods that stop in the next 10 s", async (t) => {
       await startNode();
       const { walks } = await countWork(t, async () => {
         for (let pod = 1; pod <= PODS; pod++) {
           await stopPod(pod);
-          await startPod(PODS + pod);
+          await host.advance(500);
         }
         await host.advance(10_000);
       });
@@ -156,6 +156,15 @@ for (const plugin of ["ptp", "calico"] as const)
       assert.ok(host.flows.deleted.includes(addressOf(6)));
     });
 
+    it("is swept without the rollout's delay if its address can move to another node", async () => {
+      await startNode({ podCidrs: ["10.66.0.0/24"] });
+      const pool = { cidr: "10.65.0.0/16", masquerade: false, ipip_mode: "", vxlan_mode: "", allowed_uses: [] };
+      await host.send(dataplane, { msg: "IPAMPoolUpdate", id: "pool", pool });
+      for (const pod of [1, 2, 3, 4]) await stopPod(pod);
+      await host.advance(500);
+      assert.ok(host.flows.deleted.includes(addressOf(4)));
+    });
+
     for (const RouteSyncDisabled of ["true", "false"])
       it(`inherits no connection of an address that awaits its sweep (RouteSyncDisabled: ${RouteSyncDisabled})`, async () => {
         await startNode({ settings: { RouteSyncDisabled } });
@@ -174,7 +183,7 @@ for (const plugin of ["ptp", "calico"] as const)
       });
 
     for (const TerminateDeniedConnections of ["true", "false"])
-      it(`loses a denied flow that predates it within 15 s (revocation: ${TerminateDeniedConnections})`, async () => {
+      it(`loses a denied flow that predates it (revocation: ${TerminateDeniedConnections})`, async () => {
         await startNode({ settings: { TerminateDeniedConnections } });
         await stopPod(1);
         const [source, destination] = [addressOf(2), addressOf(50)];
@@ -183,7 +192,7 @@ for (const plugin of ["ptp", "calico"] as const)
         const flow: ConntrackFlow = { family: 4, protocol: 17, original, reply, status: 0, mark: 0, zone: 0 };
         host.flows.tracked = [flow];
         await startPod(50, []);
-        await host.advance(14_500);
+        await host.advance(500);
         assert.deepEqual(passingFlows(host), []);
       });
 

@@ -101,7 +101,11 @@ export function createReconcilers(
     domainNames.isResolved(flow, patterns),
   );
   policy.onExternalChange.add(() => recheck.restoreBlocks());
-  const released = new ReleasedAddresses(host, recheck);
+  const released: ReleasedAddresses = new ReleasedAddresses(
+    host,
+    recheck,
+    () => pods.discovery?.network.allocation ?? [],
+  );
   const pods = new PodAttachments(host, discovery, policy, released);
   const drops = new DropWatch(host, policy.managers, [
     [{ family: "inet", name: STARTUP_TABLE }, dropChain("startup-block")],

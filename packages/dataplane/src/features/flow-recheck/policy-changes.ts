@@ -121,6 +121,11 @@ export class PolicyChanges {
     return this.#localAddresses.has(address);
   }
 
+  /** Returns true if a local workload has gained or lost the canonical address since the last {@link take}. */
+  hasMoved(address: string): boolean {
+    return this.#movedAddresses.has(address);
+  }
+
   /** Additions count too, because a rule can deny a set or negate it. */
   #onMembers({ added_members, removed_members }: IPSetDeltaUpdate): void {
     const scope = this.#scope;

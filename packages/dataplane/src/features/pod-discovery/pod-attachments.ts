@@ -454,13 +454,13 @@ export class PodAttachments implements Reconciler {
     if (binding.state === "detached" || (binding.state === "missing" && this.#host.config.kubernetesDatastore))
       pod.mayBeStale = true;
     if (binding.state === "bound") {
-      const { attachment, index, name } = binding.veth;
+      const { attachment, index } = binding.veth;
       const bridge = attachment.kind === "bridged" ? links.byName.get(attachment.bridge) : undefined;
       this.#used.add(index);
       if (bridge !== undefined) this.#used.add(bridge.index);
       if (bridge !== undefined && pod.workload.id.orchestrator === "k8s") this.#cniBridges.add(bridge.index);
       // A new pod must not inherit the conntrack entries of its address. Pods that predate the agent keep theirs.
-      this.#reportAttachment(name, pod.addresses);
+      this.#cleanup.onAttached(pod.addresses, { isNew: this.#knowsRunningPods });
     }
     if (wasBound || binding.state === "bound" || wasDetached !== pod.isDetached) this.#publish(pod);
   }
@@ -469,14 +469,6 @@ export class PodAttachments implements Reconciler {
   #isOnOtherVeth({ seenOnVeth, workload }: Pod): boolean {
     const sandbox = this.#sandboxOf.get(workloadKey(workload.id));
     return sandbox === undefined ? seenOnVeth : sandbox.interface !== workload.endpoint.name;
-  }
-
-  #reportAttachment(vethName: string, addresses: readonly string[]): void {
-    const isNamed = isWorkloadInterface(vethName, this.#host.config.InterfacePrefix);
-    // The kernel still has the rules of the last discovery.
-    const inPodCidr = createCidrTest(this.#discovery?.network.allocation ?? []);
-    const wasRecognized = isNamed || addresses.every(inPodCidr);
-    this.#cleanup.onAttached(addresses, { isNew: this.#knowsRunningPods, wasRecognized });
   }
 
   #unboundVeths(links: HostLinks): Link[] {
@@ -583,7 +575,7 @@ export class PodAttachments implements Reconciler {
     const isPod = sandbox.endpoint !== "none" || this.#isClusterPod(sandbox);
     if (!isPod || !links.isRoutedVeth(link) || this.#used.has(link.index)) return;
     this.#used.add(link.index);
-    this.#reportAttachment(link.name, sandbox.otherVeths?.addresses ?? []);
+    this.#cleanup.onAttached(sandbox.otherVeths?.addresses ?? [], { isNew: this.#knowsRunningPods });
   }
 
   /**
