@@ -121,6 +121,8 @@ function randomPods(): Pod[] {
   });
 }
 
+const EVENTS_PER_WATCH = 20;
+
 /** Serves a list of pods at revisions 1, 2 and so on. A watch gets the events after its revision. */
 async function serve(
   t: TestContext,
@@ -133,7 +135,7 @@ async function serve(
     if (path !== "/api/v1/pods") return undefined;
     const start = Number(query.get(query.has("watch") ? "resourceVersion" : "continue"));
     const limit = query.has("limit") ? 100 : Infinity;
-    const end = start + (query.has("watch") ? 20 : limit);
+    const end = start + (query.has("watch") ? EVENTS_PER_WATCH : limit);
     const pods = [...listed, ...(query.has("watch") ? modified : [])].slice(start, end);
     const encoded = pods.map((pod, i) => encode(pod, start + i + 1));
     const frames = encoded.map((pod, i) => {
@@ -153,6 +155,7 @@ async function serve(
 async function watch(driver: DatastoreDriver, from: number, count: number, signal: AbortSignal): Promise<WatchEvent[]> {
   const all: WatchEvent[] = [];
   for (let revision = `${from}`; Number(revision) < from + count; ) {
+    const end = Number(revision) + EVENTS_PER_WATCH;
     const stream = await driver.watch({ kind: "WorkloadEndpoint", revision, signal });
     for (let events = await stream.next(); events !== undefined; events = await stream.next())
       for (const event of events) {
@@ -160,6 +163,8 @@ async function watch(driver: DatastoreDriver, from: number, count: number, signa
         revision = event.revision ?? revision;
         all.push(event);
       }
+    // The deletion of a malformed pod has no revision.
+    if (revision === "") revision = `${end}`;
   }
   return all;
 }
