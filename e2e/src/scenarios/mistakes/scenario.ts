@@ -14,7 +14,7 @@ import { revertLockout } from "./lockout.ts";
 /** The limit on the time until status appears, and on the time from a deadline until the change has ended. */
 const MAX_DELAY_MS = 2000;
 /** The default budget of a namespace. */
-const RULE_BUDGET = 10_000;
+const RULE_BUDGET = 24_000;
 const ENFORCED = /Enforced on 3 of 3 nodes/;
 const ALLOW_DB = { ingress: [{ action: "Allow", protocol: "TCP", destination: { ports: [5432] } }] };
 
@@ -25,8 +25,8 @@ const BAD_SELECTOR = globalPolicy("db", { selector: "app = 'db'" });
 
 /** Returns the number of writes that were refused or warned about. */
 async function expectRefusalsAndWarnings(cluster: Cluster): Promise<number> {
-  const manyRules = (count: number): object =>
-    isolate("db", { ingress: Array.from({ length: count }, (_, i) => ({ ports: [{ port: 1 + i }] })) });
+  // With any field, so many rules would exceed the limit on one object before the budget.
+  const manyRules = (count: number): object => isolate("db", { ingress: Array.from({ length: count }, () => ({})) });
   const unreachable = calico("GlobalNetworkPolicy", "db", {
     selector: "app == 'db'",
     ingress: [{ action: "Deny" }, ...ALLOW_DB.ingress],
