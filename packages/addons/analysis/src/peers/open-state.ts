@@ -58,7 +58,7 @@ export class OpenState {
   /** The Services that have an EndpointSlice, as `namespace/name`. */
   readonly servicesWithSlices: Set<string | undefined> = new Set();
   /** The order of each tier, by name, and of each policy, by ID. */
-  readonly orders: Map<string, unknown> = new Map();
+  readonly orders: Map<string, Policy["order"]> = new Map();
   /** The selector of each enforced policy, by ID. */
   readonly #selectors = new Map<string, Selector>();
   /** The tiers of {@link tiersIn}, by namespace. */
