@@ -44,6 +44,8 @@ const WARM_UP_SECONDS = quick ? 1 : 5;
 const LATENCY_SAMPLES = quick ? 3 : 15;
 const STATUS_REPORTS_PER_SECOND = 20;
 const STATUS_REPORT_SECONDS = quick ? 2 : 5;
+/** Warms up the compiler, and outlasts the address notices of the earlier events, which Typha sends every 10 s. */
+const STATUS_WARM_UP_SECONDS = quick ? 2 : 15;
 /** Background work, such as a full garbage collection, can cost more than all the reports of one round. */
 const STATUS_REPORT_ROUNDS = quick ? 1 : 3;
 
@@ -182,8 +184,7 @@ type Measurement = readonly [metric: string, unit: string, value: number];
 async function measureStatusReports(stack: Stack, clients: LightClients): Promise<Measurement[]> {
   const idle = (): Promise<void> => sleep(STATUS_REPORT_SECONDS * 1000);
   const write = (): Promise<void> => writeStatusReports(testbed, STATUS_REPORT_SECONDS, STATUS_REPORTS_PER_SECOND);
-  // The first round warms up the compiler, and lets the clients read what the earlier events sent.
-  await write();
+  await writeStatusReports(testbed, STATUS_WARM_UP_SECONDS, STATUS_REPORTS_PER_SECOND);
   await clients.run("wait");
   const addedMs: number[] = [];
   for (let round = 0; round < STATUS_REPORT_ROUNDS; round++) {

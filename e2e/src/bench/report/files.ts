@@ -17,7 +17,7 @@ import { totalsTable } from "./totals.ts";
  * misses its target or loses to Calico.
  */
 const DIAGNOSTIC_METRICS: readonly RegExp[] = [
-  /conntrack|quick reuse|, against |nftables read-back|no-op event|events in scope|for each other replica/,
+  /conntrack|nftables read-back|no-op event|events in scope/,
   /^manager (CPU per|CPU for a|idle CPU|start CPU|peak RSS)|updates sent for status reports|private memory$/,
   /latency samples|events written|API server and etcd CPU|peak RSS at start|become wide|data sent|stall of the clients/,
   /^(agent exits|failed readiness probes|connections)$/,
@@ -94,6 +94,7 @@ export function performanceBlocks(read: (bench: string) => Results): Readonly<Re
     "processes-run": describeRun(processes),
     totals: totalsTable(processes),
     install: comparisonTable(processes, "default install"),
+    node: comparisonTable(processes, "working node"),
     large: comparisonTable(processes, "one client", ["large", "thousand"]),
     small: comparisonTable(processes, "one client", ["small"]),
     "fan-out": comparisonTable(processes, "250 clients"),

@@ -6,6 +6,8 @@ import { formatNumber, formatQuantity, type Results, rowsOf } from "./results.ts
 import { describeSize } from "./summary.ts";
 import { totalsOf } from "./totals.ts";
 
+const BUSY_AGENT = "agent CPU at 1,000 connections per second over 300 flows, working node";
+
 /** One cost of both projects in the same cluster. */
 interface Comparison {
   readonly size: SizeName;
@@ -48,6 +50,8 @@ export function calicoTable(results: Results): string {
     ["Time until a node enforces a new policy", measured(results, "large", "policy created to enforced")],
     ["CPU of the whole install", total(results, "large", "cores")],
     ["Memory of the whole install", total(results, "large", "GiB")],
+    ["An agent's CPU at 1,000 connections per second", measured(results, "large", BUSY_AGENT)],
+    ["Typha's CPU time for a new client", measured(results, "large", "typha CPU per new client, 250 clients")],
     ["Typha's CPU time to start", measured(results, "large", "typha start CPU")],
     ["Typha's CPU time per pod event, with one client", measured(results, "large", "typha CPU per pod event")],
     ["CPU of the whole install", total(results, "small", "cores")],
