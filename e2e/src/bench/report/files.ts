@@ -37,7 +37,9 @@ function onlyPublished({ machine, sizes }: Results): Results {
 /** Describes when and on which version a benchmark ran. */
 function describeDate({ machine }: Results): string {
   const version = must(machine.case["version"], `the version in ${machine.bench}.jsonl`);
-  return `Measured on ${machine.case["date"]} with Bulrush ${version}`;
+  // Until the next release, the source has the version of the earlier release that runs beside it.
+  const build = version === machine.case["earlier"] ? `a development build after ${version}` : `Bulrush ${version}`;
+  return `Measured on ${machine.case["date"]} with ${build}`;
 }
 
 /** Describes when, where and on which commits a benchmark ran. */
