@@ -14,7 +14,7 @@ import { comparePolicies } from "./tier-lists.ts";
  */
 const FREE_COPIES = { own: 1, global: 2, otherNamespace: 8 };
 
-/** What one source adds to the IP sets of a namespace. */
+/** The number of members that one source adds to the IP sets of a namespace. */
 interface SourceUse {
   /** The members in all sets. */
   readonly sum: number;

@@ -46,7 +46,7 @@ export interface ObservedFlow extends Omit<RecordedFlow, "source" | "destination
   readonly isOngoing?: true;
 }
 
-/** What differs between the reports of one flow. */
+/** The counts and times of a flow, which change with each report. */
 export type FlowCounts = Pick<ObservedFlow, "count" | "answered" | "firstMs" | "lastMs">;
 
 /** The flows and losses since the previous batch. A {@link FlowBatchReader} must read every batch, in order. */

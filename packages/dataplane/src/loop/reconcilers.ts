@@ -58,8 +58,8 @@ interface Reconcilers {
 }
 
 /**
- * Creates all reconcilers. Each one can read the messages, the
- * interfaces and the workload endpoints. The diagram shows all other data that flows between them.
+ * Creates all reconcilers. Each one can read the messages, the interfaces and the workload endpoints.
+ * The diagram shows all other data that flows between them.
  *
  *     pod-discovery ──pod network──> policy ─┬─ tables, enforcement gaps ──> flow-recheck
  *       ├──> workload endpoints       ^      ├─ tables, host endpoints ────> host-check

@@ -71,7 +71,7 @@ export interface HoldScope {
   readonly host?: readonly string[] | undefined;
 }
 
-/** What the rules depend on. Everything else is in sets. */
+/** The inputs of the table's rules. All other inputs change only the elements of its sets. */
 interface Shape {
   readonly queue: QueueStatement | undefined;
   readonly prefixes: readonly string[];
