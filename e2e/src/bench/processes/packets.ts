@@ -35,6 +35,8 @@ import {
 const PORT = 8080;
 /** The time between two changes. It keeps Felix's rate limit on dataplane updates out of the latency. */
 const PAUSE_MS = 250;
+/** The pause between policies also outlasts revocation's walk for the previous one, which starts up to 250 ms late. */
+const POLICY_PAUSE_MS = 600;
 /** Policies come through another watch than pods, and a pod that overtook its policies would admit everything. */
 const POLICY_LEAD_MS = 5000;
 const CONNECTIONS_PER_ROUND = 300;
@@ -75,30 +77,32 @@ export async function timeToArrival(probe: FirstArrival, change: () => Promise<u
 
 /**
  * Returns the median time in milliseconds from the API call that creates a NetworkPolicy to the first datagram that the
- * policy admits. The stacks take turns, and the others are frozen so that they do not compete for the cores.
+ * policy admits. The stacks take turns with each sample, so that all meet the same API server, and the others are
+ * frozen so that they do not compete for the cores.
  */
 export async function measurePolicyLatency(testbed: BenchTestbed, samples: number): Promise<number[]> {
   const { stacks, kube } = testbed;
   const namespace = "latency";
   const [client, server] = [localPod(namespace, "sender"), localPod(namespace, "receiver")];
-  const paths = stacks.map((stack) => ({ stack, from: stack.addPod(client), to: stack.addPod(server) }));
+  const paths = stacks.map((stack) => {
+    const latencies: number[] = [];
+    return { stack, from: stack.addPod(client), to: stack.addPod(server), latencies };
+  });
   await testbed.write([...isolatedNamespace(namespace), podWrite(client), podWrite(server)]);
 
-  const medians = [];
-  for (const { stack, from, to } of paths) {
-    testbed.progress(`${stack.name}'s policy latency`);
-    const others = stacks.filter((other) => other !== stack);
-    for (const other of others) other.signal("SIGSTOP");
-    using thaw = new DisposableStack();
-    for (const other of others) thaw.defer(() => other.signal("SIGCONT"));
-    const latencies = [];
-    // The first sample is discarded, because it includes the setup of the pods.
-    for (let sample = 0; sample <= samples; sample++) {
+  testbed.progress("policy latency");
+  // The first sample is discarded, because it includes the setup of the pods.
+  for (let sample = 0; sample <= samples; sample++)
+    for (const { stack, from, to, latencies } of paths) {
       // Each sample has its own port, because conntrack keeps an admitted flow open.
       const port = PORT + sample;
       const rules = admit({ podSelector: select(client) }, port, "UDP");
       const policy = ingressPolicy(namespace, `${stack.name}-${sample}`, select(server), rules)[1] as KubeObject;
-      await sleep(PAUSE_MS);
+      await sleep(POLICY_PAUSE_MS);
+      const others = stacks.filter((other) => other !== stack);
+      for (const other of others) other.signal("SIGSTOP");
+      using thaw = new DisposableStack();
+      for (const other of others) thaw.defer(() => other.signal("SIGCONT"));
       const probe = new FirstArrival(from, to, addressOf(server), port);
       if (sample > 0 && (await probe.isOpen(10))) throw new Error(`${stack.name} admits port ${port} without a policy`);
       const latencyMs = await timeToArrival(probe, () => kube.admin.create(policy));
@@ -106,9 +110,7 @@ export async function measurePolicyLatency(testbed: BenchTestbed, samples: numbe
       probe.close();
       await kube.admin.delete(policy);
     }
-    medians.push(median(latencies));
-  }
-  return medians;
+  return paths.map(({ latencies }) => median(latencies));
 }
 
 /**
