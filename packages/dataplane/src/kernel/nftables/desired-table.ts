@@ -122,7 +122,7 @@ export class DesiredTable {
     if (this.#isLive(key)) this.#stale.add(key);
     this.#renderers.set(key, () => {
       const state = supportedChain(render(), this.family, this.missingFeatures);
-      // Compile each rule now, so that an error can be attributed to the chain. Planning reuses the cached result.
+      // Compile each rule now, so that an error can be attributed to the chain.
       if (guard !== undefined) for (const rule of state.rules) ruleKey(rule, this.family);
       this.#defineConstantSets(state);
       return renderedChain(state);

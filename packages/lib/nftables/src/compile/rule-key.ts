@@ -6,26 +6,13 @@ import { anonymousSetKey } from "./anonymous-set.ts";
 import { compileStandalone, compileRule } from "./compile-rule.ts";
 import { areIndependent, getEncodingCache } from "./shared-statement.ts";
 
-const cache: Readonly<Record<TableFamily, WeakMap<RuleState, string>>> = {
-  ip: new WeakMap(),
-  ip6: new WeakMap(),
-  inet: new WeakMap(),
-  arp: new WeakMap(),
-  bridge: new WeakMap(),
-};
-
 /**
  * Returns the canonical text of a rule's expressions, excluding its comment. A rule read back from the kernel has the
- * same key as the rule that was written. The result is cached per rule object.
+ * same key as the rule that was written. Keys are not cached, because they take more memory than their rules.
  */
 export function ruleKey(rule: RuleState, family: TableFamily): string {
-  const cached = cache[family].get(rule);
-  if (cached !== undefined) return cached;
-  const key = areIndependent(rule.statements, family)
-    ? rule.statements.map((statement) => statementKey(statement, family)).join(SEPARATOR)
-    : compiledRuleKey(rule, family);
-  cache[family].set(rule, key);
-  return key;
+  if (!areIndependent(rule.statements, family)) return compiledRuleKey(rule, family);
+  return rule.statements.map((statement) => statementKey(statement, family)).join(SEPARATOR);
 }
 
 const SEPARATOR = "; ";

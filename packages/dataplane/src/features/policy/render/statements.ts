@@ -23,9 +23,17 @@ import {
 /** Maximum number of nftables statements that each memoized function caches. A full cache is cleared. */
 const MAX_CACHED = 4096;
 
-/** Wraps a statement builder so that it returns the same object for the same argument. */
+/**
+ * Wraps a statement builder so that it returns the same object for the same argument. Encodings are cached only from
+ * the second use on, because they take about 1 kB, and a large policy can use thousands of ports once each.
+ */
 function shared<K, S extends Statement>(build: (argument: K) => S): (argument: K) => S {
-  return memoize(MAX_CACHED, (argument: K) => shareStatement(build(argument)));
+  const entryOf = memoize(MAX_CACHED, (argument: K) => ({ statement: build(argument), uses: 0 }));
+  return (argument) => {
+    const entry = entryOf(argument);
+    entry.uses++;
+    return entry.uses === 2 ? shareStatement(entry.statement) : entry.statement;
+  };
 }
 
 /** Like {@link shared}, for arguments that have few possible values. Its statements survive garbage collections. */
