@@ -17,7 +17,7 @@ import { align4, NLA_F_NESTED, NLMSG_HEADER_BYTES } from "./header.ts";
  * Invariant: between calls, `length` is a multiple of four wherever an attribute or a message may begin.
  */
 export class MessageWriter {
-  #bytes: Uint8Array;
+  #bytes: Uint8Array<ArrayBuffer>;
   #view: DataView;
   #length = 0;
   #messageStart = -1;
@@ -40,6 +40,11 @@ export class MessageWriter {
   /** Clears the writer but keeps its buffer. Invalidates earlier views of `bytes`. */
   reset(): void {
     this.truncate(0);
+  }
+
+  /** Frees the buffer now, instead of at a major garbage collection. The writer must not be used afterward. */
+  release(): void {
+    this.#bytes.buffer.transfer(0);
   }
 
   /** Preallocates `bytes` of additional capacity, to avoid repeated copying while a large batch is encoded. */

@@ -92,7 +92,10 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
     } catch (error) {
       throw error instanceof NetlinkError ? translateError(error, bytes) : error;
     } finally {
-      if (bytes > MAX_RETAINED_BUFFER_BYTES) batch = new MessageWriter(64 * 1024);
+      if (bytes > MAX_RETAINED_BUFFER_BYTES) {
+        batch.release();
+        batch = new MessageWriter(64 * 1024);
+      }
     }
   }
 

@@ -5,7 +5,7 @@ import type { DataplaneRule } from "@bulrush/proto";
 import type { MarkBits } from "../../../../config/dataplane-config.ts";
 import { rule } from "../layer.ts";
 import type { SetLookup } from "../set-shape.ts";
-import { clearMark, marked, setMark, unmarked } from "../statements.ts";
+import { clearMark, marked, match, setMark, unmarked } from "../statements.ts";
 import { ruleMatch } from "./rule-match.ts";
 
 /** Rules that evaluate OR conditions into a mark bit (`before`), and the match that tests that bit (`condition`). */
@@ -29,6 +29,8 @@ const NO_BLOCKS: MatchBlocks = { before: [], condition: [] };
  *                  scratch1 not set -> clear scratch0
  *     final rule   scratch0 set and remaining matches -> action
  *
+ * A group of CIDRs takes one rule: outside all of them -> clear scratch0. As group 1, it sets scratch0 first.
+ *
  * One rule per combination of alternatives would multiply the rule count, and would count and log a packet in several
  * rules.
  */
@@ -36,12 +38,32 @@ export function matchBlocks(groups: readonly (readonly (readonly Statement[])[])
   if (groups.length === 0) return NO_BLOCKS;
   const before: RuleState[] = [];
   for (const [i, alternatives] of groups.entries()) {
+    const outside = outsideCidrs(alternatives);
+    if (outside !== undefined) {
+      if (i === 0) before.push(rule(setMark(marks.scratch0)));
+      before.push(rule(...outside, clearMark(marks.scratch0)));
+      continue;
+    }
     const bit = i === 0 ? marks.scratch0 : marks.scratch1;
     before.push(rule(clearMark(i === 0 ? marks.scratch0 + marks.scratch1 : bit)));
     for (const statements of alternatives) before.push(rule(...statements, setMark(bit)));
     if (i > 0) before.push(rule(unmarked(bit), clearMark(marks.scratch0)));
   }
   return { before, condition: [marked(marks.scratch0)] };
+}
+
+/**
+ * Returns the matches of the packets that satisfy no alternative, if each is one CIDR. Other matches cannot be negated:
+ * a packet that lacks the field, such as a fragment without ports, fails both `==` and `!=`.
+ */
+function outsideCidrs(alternatives: readonly (readonly Statement[])[]): Statement[] | undefined {
+  const outside: Statement[] = [];
+  for (const [only, other] of alternatives) {
+    if (only?.kind !== "match" || only.op !== "==" || only.right.kind !== "cidr" || other !== undefined)
+      return undefined;
+    outside.push(match(only.left, "!=", only.right));
+  }
+  return outside;
 }
 
 /** Renders the conditions of a built-in rule, which must be able to match in the IP family. */
