@@ -27,9 +27,9 @@ const NO_BLOCKS: MatchBlocks = { before: [], condition: [] };
  *     group 2...   clear scratch1
  *                  each alternative:  matches -> set scratch1
  *                  scratch1 not set -> clear scratch0
+ *     CIDR group   set scratch0, if it is group 1
+ *                  outside all of its CIDRs -> clear scratch0
  *     final rule   scratch0 set and remaining matches -> action
- *
- * A group of CIDRs takes one rule: outside all of them -> clear scratch0. As group 1, it sets scratch0 first.
  *
  * One rule per combination of alternatives would multiply the rule count, and would count and log a packet in several
  * rules.
@@ -53,8 +53,8 @@ export function matchBlocks(groups: readonly (readonly (readonly Statement[])[])
 }
 
 /**
- * Returns the matches of the packets that satisfy no alternative, if each is one CIDR. Other matches cannot be negated:
- * a packet that lacks the field, such as a fragment without ports, fails both `==` and `!=`.
+ * Returns the matches of the packets that satisfy no alternative, or undefined unless each is one CIDR. Other matches
+ * cannot be negated: a packet that lacks the field, such as a fragment without ports, fails both `==` and `!=`.
  */
 function outsideCidrs(alternatives: readonly (readonly Statement[])[]): Statement[] | undefined {
   const outside: Statement[] = [];
