@@ -190,7 +190,7 @@ function nodeKeys(states: readonly OpenState[]): (index: number, node: string, w
     return numberOf(`${index} ${node}`, () => {
       const endpoints = hostEndpointsOf(state, node).map(({ endpoint }) => {
         const { name, expected_ipv4_addrs: _v4, expected_ipv6_addrs: _v6, ...policies } = endpoint;
-        return [name === "*", policies];
+        return [name === "*", name === "lo", policies];
       });
       return JSON.stringify([own, endpoints]);
     });

@@ -76,7 +76,7 @@ export class FlowEvaluator {
     this.#inputs = inputs;
     this.#paths = new FlowPaths(inputs, ({ name }, address) => inputs.workloadAt(name, address).workload !== undefined);
     this.#hostEndpoints = matchHostEndpoints(inputs.stateOf(4).hostEndpoints, inputs.interfaces.all());
-    this.loopback = { hostEndpoint: this.#hostEndpoints.byInterface.get("lo") ?? this.#hostEndpoints.wildcard };
+    this.loopback = { hostEndpoint: this.#hostEndpoints.byInterface.get("lo") };
   }
 
   get localAddresses(): Pick<ReadonlySet<string>, "has"> {

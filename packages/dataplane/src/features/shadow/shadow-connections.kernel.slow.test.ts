@@ -214,8 +214,19 @@ kernelTests(import.meta.filename, () => {
     assert.deepEqual([denied.length, counts], [2, { evaluated: 7, skipped: 1, omitted: 5 }]);
   });
 
-  test("reports the node's connections to itself, which a wildcard host endpoint covers", options, async (t) => {
+  test("a wildcard host endpoint denies none of the node's connections to itself", options, async (t) => {
     const state = [...STATE, hostEndpoint("all", { name: "*", tiers: [tier("default", [HOST], [HOST])] })];
+    const connect = () => Promise.all([80, 81, 82].map((port) => lab.connect(undefined, "127.0.0.1", port)));
+    await connect();
+    assert.deepEqual((await shadow(state)).denied, []);
+    const { send, stop } = startKernelDataplane(SETTINGS);
+    t.after(stop);
+    await send(...state);
+    assert.deepEqual(await connect(), ["connected", "connected", "connected"]);
+  });
+
+  test("reports the node's connections to itself if a host endpoint names lo", options, async (t) => {
+    const state = [...STATE, hostEndpoint("all", { name: "lo", tiers: [tier("default", [HOST], [HOST])] })];
     const connect = () => Promise.all([80, 81, 82].map((port) => lab.connect(undefined, "127.0.0.1", port)));
     await connect();
     assert.deepEqual((await shadow(state)).denied.map(describe).sort(), [

@@ -41,7 +41,8 @@ export function findHostEndpoint(
   host: string,
   end?: ResolvedEnd,
 ): HostEndpointMatch | undefined {
-  const candidates = hostEndpointsOf(state, host);
+  // No packet from or to another host passes the loopback interface, even if that has the packet's address.
+  const candidates = hostEndpointsOf(state, host).filter((candidate) => !isLoopback(candidate));
   const named = candidates.find(({ id }) => id === end?.host?.endpoint);
   if (named !== undefined) return named;
   const byFlowAddress =
@@ -61,6 +62,15 @@ export function findHostEndpoint(
 /** Returns the node's all-interfaces (`*`) host endpoint, which also covers workload interfaces. */
 export function wildcardEndpoint(state: DataplaneState, host: string): HostEndpointMatch | undefined {
   return hostEndpointsOf(state, host).find(isWildcard);
+}
+
+/** Returns the endpoint that names the loopback interface, which the `*` endpoint does not cover. */
+export function loopbackEndpoint(state: DataplaneState, host: string): HostEndpointMatch | undefined {
+  return hostEndpointsOf(state, host).find(isLoopback);
+}
+
+function isLoopback({ endpoint }: HostEndpointMatch): boolean {
+  return endpoint.name === "lo";
 }
 
 function isWildcard({ endpoint }: HostEndpointMatch): boolean {

@@ -323,6 +323,13 @@ for (const [title, policies, flow, verdict, hosts] of [
     [`allow forward ingress ${P}/f`, `deny forward egress ${P}/o`],
   ],
   [
+    "the host reaches itself",
+    [onTwo("d", [DENY], { pre_dnat: true }), onTwo("p", [DENY]), onTwo("o", [], DENY_EGRESS)],
+    { source: { host: "two" } },
+    "allow",
+    [],
+  ],
+  [
     "the host reaches its own workloads",
     [onTwo("f", [DENY], { apply_on_forward: true }), onTwo("o", [], { ...DENY_EGRESS, apply_on_forward: true })],
     { source: { host: "two" }, destination: { workload: "b" } },
@@ -408,4 +415,11 @@ test("host endpoints: a staged policy changes which later stages are evaluated",
     [`allow untracked ingress ${P}/u`],
     "only currently evaluated stages are listed",
   );
+});
+
+test("host endpoints: an endpoint that names lo applies to the host's own traffic, and to no other", () => {
+  const lo = hostEndpoint("lo", { name: "lo", labels: labelMap({ host: "two" }), profile_ids: ["open"] }, "two");
+  const state = [OPEN, node("two", "192.168.0.2/24"), lo, onTwo("p", [DENY])];
+  assert.equal(explain(state, { source: { host: "two" } }).verdict, "deny");
+  assert.equal(explain(state, {}).verdict, "allow");
 });

@@ -8,6 +8,7 @@ import {
   findHostEndpoint,
   type HostEndpointMatch,
   hostWithAddress,
+  loopbackEndpoint,
   wildcardEndpoint,
   type ResolvedEnd,
 } from "./host-endpoints.ts";
@@ -99,8 +100,8 @@ export function evaluateHops(
 }
 
 /**
- * Returns the host endpoint stages of a hop in order. The wildcard (`*`) endpoint also covers loopback and tunnel
- * devices and, for preDNAT and applyOnForward policy, workload interfaces.
+ * Returns the host endpoint stages of a hop in order. The wildcard (`*`) endpoint also covers tunnel devices
+ * and, for preDNAT and applyOnForward policy, workload interfaces. It does not cover loopback.
  * ```
  * from network:  untracked ─> pre-dnat ─┬─> normal                        to host
  * from workload:              pre-dnat ─┴─> forward ingress ─> forward egress   to workload or network
@@ -129,9 +130,13 @@ function traversalsOf(state: DataplaneState, hop: Hop, { source, destination }: 
   if (to === "network") return [{ match, direction: "egress", stages: [...untracked, "normal"] }];
   const beforeDnat: Traversal = { match, direction: "egress", stages: untracked };
   if (to === "workload") return [beforeDnat];
-  const egress: Traversal = { match: wildcard, direction: "egress", stages: ["normal"] };
-  if (to === "tunnel") return [beforeDnat, egress];
-  return [beforeDnat, egress, { match: wildcard, direction: "ingress", stages: ["pre-dnat", "normal"] }];
+  if (to === "tunnel") return [beforeDnat, { match: wildcard, direction: "egress", stages: ["normal"] }];
+  const loopback = loopbackEndpoint(state, node);
+  return [
+    beforeDnat,
+    { match: loopback, direction: "egress", stages: hasUntracked ? ["normal"] : ["untracked", "normal"] },
+    { match: loopback, direction: "ingress", stages: ["untracked", "pre-dnat", "normal"] },
+  ];
 }
 
 function addressText({ packet }: Hop): string {

@@ -8,7 +8,7 @@ import type { Interface } from "../../../kernel/interfaces.ts";
 export interface InterfaceAssignment {
   /** Host endpoint IDs by interface name. */
   readonly byInterface: ReadonlyMap<string, string>;
-  /** ID of the wildcard (`*`) host endpoint, which covers every interface that has no endpoint of its own. */
+  /** ID of the wildcard (`*`) host endpoint, which covers the interfaces without their own, except loopback. */
   readonly wildcard: string | undefined;
 }
 

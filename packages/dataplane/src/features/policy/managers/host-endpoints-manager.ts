@@ -3,12 +3,14 @@ import type { DataplaneHostEndpoint, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import type { Interfaces } from "../../../kernel/interfaces.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
+import { LOOPBACK } from "../../../kernel/uplinks.ts";
 import { hostDispatch } from "../render/dispatch.ts";
 import { type EndpointChainInput, renderEndpointChain } from "../render/endpoint-chain.ts";
 import { type Layer, layered } from "../render/layer.ts";
 import { endpointChain } from "../render/names.ts";
+import { equals } from "../render/statements.ts";
 import { CHAIN } from "../render/topology.ts";
-import { workloadMatches } from "../render/workload-match.ts";
+import { interfaceOn, workloadMatches } from "../render/workload-match.ts";
 import { type InterfaceAssignment, matchHostEndpoints } from "./host-endpoint-match.ts";
 import type { Manager } from "./manager.ts";
 import type { PodNetworkManager } from "./pod-network-manager.ts";
@@ -19,7 +21,7 @@ import { dropOnFailure } from "./render-guard.ts";
 interface Stage {
   readonly dispatch: Readonly<Record<Direction, string>>;
   /**
-   * The interfaces that the wildcard host endpoint covers:
+   * The interfaces that the wildcard host endpoint covers. None includes loopback, so a host can always reach itself.
    * - `nothing`: for untracked policy, which would otherwise apply to workload traffic.
    * - `host`: non-workload interfaces. Normal host policy does not apply to traffic to local workloads.
    * - `all`: workload interfaces too. Pre-DNAT and apply-on-forward policy apply on every interface.
@@ -142,7 +144,9 @@ export class HostEndpointsManager implements Manager {
         ? undefined
         : this.#registerEndpoint(variant, ANY_INTERFACE, wildcard);
     for (const [family, table] of this.#tables) {
-      const except = stage.wildcard === "all" ? [] : workloadMatches(side, this.#config, this.#pods.topology, family);
+      const workloads =
+        stage.wildcard === "all" ? [] : workloadMatches(side, this.#config, this.#pods.topology, family);
+      const except = kind === "forward" ? workloads : [[equals(interfaceOn(side), LOOPBACK)], ...workloads];
       const fallback = target === undefined ? undefined : { chain: target, except };
       const { chain, map } = hostDispatch(layer, stage.dispatch[direction], side, chains, fallback);
       table.registerChain(chain.name, () => chain);
