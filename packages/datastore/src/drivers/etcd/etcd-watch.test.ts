@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
+import { status } from "@grpc/grpc-js";
 import type { DatastoreKind } from "@bulrush/model";
 import { ManualClock } from "@bulrush/testkit";
 import type { ListPage, WatchEvent } from "../../api/driver.ts";
@@ -189,6 +190,18 @@ test("next() tolerates a missing progress response if nothing was written since 
   assert.equal(formatEvents(await next), "bookmark 100");
   server.send({ header: header(101), events: [put("a", 101)] });
   assert.equal(formatEvents(await stream.next()), "added a@101");
+  stream.close();
+});
+
+test("next() does not take an expired token for a dead connection", async () => {
+  let refusals = 0;
+  const expired = { code: status.UNAUTHENTICATED, details: "etcdserver: invalid auth token" };
+  const fixture = await createFixture({ onRange: () => (refusals-- > 0 ? expired : { header: header(100) }) });
+  const { stream } = await openWatch(fixture);
+  const next = stream.next();
+  refusals = 1;
+  await fixture.clock.advance(IDLE_MS + RESPONSE_TIMEOUT_MS);
+  assert.equal(formatEvents(await next), "bookmark 100");
   stream.close();
 });
 

@@ -4,7 +4,7 @@ import { DatastoreError, type DatastoreErrorCode } from "../../api/errors.ts";
 import type { EtcdClient, OpenWatch } from "./client/etcd-client.ts";
 import { ALL_WATCHES, type Event, type EtcdWatchRequest, type WatchResponse } from "./client/messages.ts";
 import { RANGE, WATCH } from "./client/rpc.ts";
-import { codeForMessage, isMemberUnavailable, rpcError } from "./client/rpc-error.ts";
+import { codeForMessage, isMemberUnavailable, isTokenExpired, rpcError } from "./client/rpc-error.ts";
 import type { KeyRange } from "./key-layout.ts";
 import { formatRevision, type ClusterRevision } from "./revision.ts";
 
@@ -148,7 +148,7 @@ export class EtcdWatch implements WatchStream {
   }
 
   /** Updates `serverRevision` over the watch's connection. Returns false if the server does not respond. */
-  async #readServerRevision(): Promise<boolean> {
+  async #readServerRevision(mayRenewToken = true): Promise<boolean> {
     const { range, request } = this.#options;
     try {
       const { header } = await this.#open.member.call(
@@ -158,8 +158,10 @@ export class EtcdWatch implements WatchStream {
       );
       this.serverRevision = header?.revision ?? this.serverRevision;
       return true;
-    } catch {
-      return false;
+    } catch (error) {
+      if (!mayRenewToken || !isTokenExpired(error)) return false;
+      this.#open.member.clearToken();
+      return this.#readServerRevision(false);
     }
   }
 

@@ -258,3 +258,14 @@ test("rangePages() reduces the page size when a response exceeds the message siz
   assert.deepEqual(limits, [2, 1, 1]);
   client.close();
 });
+
+test("call() takes a read or a write from a learner to a voting member", async () => {
+  const refuse = () => ({ code: status.FAILED_PRECONDITION, details: "etcdserver: rpc not supported for learner" });
+  using learner = await ScriptedEtcd.start({ onRange: refuse, onTxn: refuse });
+  using voter = await ScriptedEtcd.start();
+  const [reader, writer] = [0, 1].map(() => createClient([learner.endpoint, voter.endpoint]));
+  assert.ok(reader && writer);
+  const codes = [await codeOf(reader.call(RANGE, KEY, NEVER)), await codeOf(writer.call(TXN, NO_WRITE, NEVER))];
+  for (const client of [reader, writer]) client.close();
+  assert.deepEqual(codes, ["done", "done"]);
+});

@@ -7,7 +7,7 @@ import { type EtcdEndpoint, formatEndpoint } from "./endpoint.ts";
 import { findEndpoints, hasCertificates } from "./find-endpoints.ts";
 import { EtcdMember, type WatchCall } from "./member.ts";
 import type { RpcMethod } from "./rpc.ts";
-import { isChannelClosed, isMemberUnavailable, isTokenExpired, rpcError } from "./rpc-error.ts";
+import { isChannelClosed, isLearner, isMemberUnavailable, isTokenExpired, rpcError } from "./rpc-error.ts";
 
 /** A watch stream and the etcd member that serves it. */
 export interface OpenWatch {
@@ -40,8 +40,8 @@ export class EtcdClient {
   }
 
   /**
-   * Sends a unary request. Reads fail over across all members. Writes are not retried, because a write may have been
-   * applied before the connection broke.
+   * Sends a unary request. Reads fail over across all members. A write may have been applied before the
+   * connection broke, so it is retried only if a learner has refused it.
    */
   async call<Request extends object, Response>(
     method: RpcMethod<Request, Response>,
@@ -66,7 +66,8 @@ export class EtcdClient {
         }
         const isUnavailable = isMemberUnavailable(error);
         if (isUnavailable) this.failOver(member);
-        if (!isUnavailable || !method.isRetryable || attempt >= this.#endpoints.length)
+        const mayRepeat = method.isRetryable || isLearner(error);
+        if (!isUnavailable || !mayRepeat || attempt >= this.#endpoints.length)
           throw rpcError(method.op, member.name, error);
       }
     }

@@ -19,6 +19,7 @@ const CODES_BY_MESSAGE: readonly (readonly [text: string, code: DatastoreErrorCo
   ["revision of auth store is old", "DATASTORE_UNAUTHORIZED"],
   ["permission denied", "DATASTORE_UNAUTHORIZED"],
   ["too many requests", "DATASTORE_TOO_MANY_REQUESTS"],
+  ["rpc not supported for learner", "DATASTORE_CONNECTION_REFUSED"],
 ];
 
 const CODES_BY_STATUS: Readonly<Partial<Record<number, DatastoreErrorCode>>> = {
@@ -61,11 +62,16 @@ export function rpcError(op: string, endpoint: string, error: unknown): Datastor
   });
 }
 
-/** Returns true if the etcd member is unreachable, has no leader or timed out, so that failover may help. */
+/** Returns true if the etcd member is unreachable, has no leader, timed out or is a learner, so that failover may help. */
 export function isMemberUnavailable(error: unknown): boolean {
   const code = grpcStatusOf(error);
   if (code === status.UNAVAILABLE || code === status.DEADLINE_EXCEEDED) return true;
-  return datastoreCodeOf(error) === "DATASTORE_TIMEOUT";
+  return datastoreCodeOf(error) === "DATASTORE_TIMEOUT" || isLearner(error);
+}
+
+/** Returns true if a member that does not vote yet refused the request, without applying it. */
+export function isLearner(error: unknown): boolean {
+  return detailsOf(error).includes("rpc not supported for learner");
 }
 
 /** Returns true if the request was never sent because a concurrent failover had closed the channel. */
