@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
+import { type Clock, systemClock } from "@bulrush/base";
 import { ManualClock } from "@bulrush/testkit";
 import { listPages, type ObjectPage, openWatch } from "./list-watch.ts";
 import { KubeTransport } from "./transport.ts";
@@ -14,6 +15,7 @@ const OBJECTS = Array.from({ length: 100 }, (_, i) => `<${i}>`.repeat(i < 8 ? 50
 async function serve(
   t: TestContext,
   respond: (query: URLSearchParams, response: ServerResponse) => string | undefined,
+  clock: Clock = new ManualClock(),
 ): Promise<KubeTransport> {
   const server = createServer(({ url = "" }, response) => {
     const body = respond(new URL(url, "http://x").searchParams, response);
@@ -21,7 +23,7 @@ async function serve(
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   const credentials = { server: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, headers: {} };
-  const transport = new KubeTransport({ current: () => Promise.resolve(credentials) }, new ManualClock());
+  const transport = new KubeTransport({ current: () => Promise.resolve(credentials) }, clock);
   t.after(() => {
     transport.close();
     server.close();
@@ -106,4 +108,21 @@ test("a watch reassembles a burst of events that span many chunks", async (t) =>
     batches.flat().map((event) => "object" in event && event.object),
     OBJECTS,
   );
+});
+
+test("a list repeats only the page that got HTTP 429 with Retry-After", async (t) => {
+  const tokens: (string | null)[] = [];
+  const respond = (query: URLSearchParams, response: ServerResponse) => {
+    if (tokens.push(query.get("continue")) === 2) response.writeHead(429, { "retry-after": "1" });
+    return listOf(["a", "b", "c"], query);
+  };
+  const clock = systemClock();
+  const skippingPauses: Clock = { ...clock, after: (ms, action) => clock.after(ms === 1000 ? 0 : ms, action) };
+  const transport = await serve(t, respond, skippingPauses);
+  const pages = await Array.fromAsync(listPages(transport, SERVICES, { pageSize: 1, signal: t.signal }));
+  assert.deepEqual(
+    pages.flatMap(({ objects }) => objects),
+    ["a", "b", "c"],
+  );
+  assert.deepEqual(tokens, [null, "1", "1", "2"]);
 });

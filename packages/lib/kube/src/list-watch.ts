@@ -5,7 +5,7 @@ import { type ResponseCodec, PROTOBUF_MEDIA_TYPE } from "./encoding/codec.ts";
 import { EncodedPod } from "./encoding/encoded-pod.ts";
 import { decodeResponse, KubeError, statusError } from "./errors.ts";
 import { readAhead } from "./read-ahead.ts";
-import type { KubeRequest, KubeTransport } from "./transport.ts";
+import { type KubeRequest, type KubeTransport, MAX_RETRIES } from "./transport.ts";
 
 /** The objects of one resource type, or a subset of them. */
 export interface Collection {
@@ -226,7 +226,9 @@ async function fetchList(
   try {
     const pageBytes = usesProtobuf(collection) ? MAX_PROTOBUF_PAGE_BYTES : MAX_PAGE_BYTES;
     const maxBytes = limit === 1 ? undefined : pageBytes;
-    const response = await transport.fetchBounded({ ...request, signal, skipRateLimit: token !== "" }, maxBytes);
+    // Starting again at the first page would add to the load of a server that is shedding it.
+    const continuation = token === "" ? {} : { skipRateLimit: true, maxRetries: MAX_RETRIES };
+    const response = await transport.fetchBounded({ ...request, signal, ...continuation }, maxBytes);
     const { bytes, codec, value } = response;
     const { metadata, items } = fieldsOf(value);
     if (!isObject(metadata) || !(items === null || Array.isArray(items)))

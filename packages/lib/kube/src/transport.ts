@@ -26,6 +26,8 @@ export interface KubeRequest {
   /** Longest wait for the response to start (at most 60 s) and for each chunk of its body. Default: 60 s. */
   readonly timeoutMs?: number;
   readonly skipRateLimit?: boolean;
+  /** Overrides the transport's `maxRetries`. */
+  readonly maxRetries?: number | undefined;
 }
 
 /** Sends a request to the Kubernetes API server and returns the decoded response. See {@link KubeTransport.fetch}. */
@@ -50,6 +52,8 @@ interface TransportOptions {
   readonly maxRetries?: number;
 }
 
+/** How often client-go repeats a request after Retry-After. */
+export const MAX_RETRIES = 10;
 /** The longest Retry-After delay that `open` waits for. */
 const MAX_RETRY_AFTER_MS = 60_000;
 /** Longest wait for a response to start, and the default wait for each chunk of its body. The request then fails. */
@@ -136,7 +140,7 @@ export class KubeTransport {
         return await this.#openOnce(request);
       } catch (error) {
         const delayMs = retryDelayMs(error);
-        if (delayMs === undefined || retries >= this.#maxRetries) throw error;
+        if (delayMs === undefined || retries >= (request.maxRetries ?? this.#maxRetries)) throw error;
         await sleep(this.#clock, delayMs, request.signal);
       }
     }
