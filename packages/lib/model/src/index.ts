@@ -131,7 +131,7 @@ export {
 } from "./v3/auto-host-endpoints.ts";
 export type { ClusterInformationSpec, FelixConfigurationResource } from "./v3/configuration.ts";
 export { applyDefaults, isCalicoVersion } from "./v3/defaults.ts";
-export { canonicalSpelling } from "./v3/legacy-addresses.ts";
+export { canonicalSpelling, withCanonicalAddresses } from "./v3/legacy-addresses.ts";
 export type {
   EndpointPortSpec,
   HostEndpointSpec,

@@ -52,7 +52,10 @@ export function canonicalSpelling(text: string): string {
 }
 
 /** Returns the resource with {@link canonicalSpelling} applied to its legacy address fields. Never throws. */
-export function withCanonicalAddresses(resource: Resource, { apiVersion, kind }: KindInfo): Resource {
+export function withCanonicalAddresses(
+  resource: Resource,
+  { apiVersion, kind }: Pick<KindInfo, "apiVersion" | "kind">,
+): Resource {
   const paths = LEGACY_FIELDS.get(`${apiVersion} ${kind}`) ?? [];
   return paths.reduce<unknown>((value, path) => respell(value, path), resource) as Resource;
 }

@@ -431,3 +431,18 @@ test("the Calico API group defaults to crd.projectcalico.org/v1 when discovery i
   );
   assert.equal((await listAll(driver, "Tier")).items.length, 1);
 });
+
+test("list() reads the address spellings that API servers before 1.36 store", async (t) => {
+  const { server, driver } = await driverFixture(t);
+  const spec = { clusterIP: "10.096.000.010", ports: [{ port: 53 }] };
+  const items = [{ metadata: { name: "dns", namespace: "default", resourceVersion: "5" }, spec }];
+  server.faults.push(
+    faultOn(SERVICES, (_, response) => {
+      response.setHeader("content-type", "application/json");
+      response.end(JSON.stringify({ metadata: { resourceVersion: "9" }, items }));
+      return true;
+    }),
+  );
+  const pages = await Array.fromAsync(driver.list({ kind: "KubernetesService", signal: t.signal }));
+  assert.match(JSON.stringify(pages.flatMap((page) => page.items.map(({ value }) => value))), /"10\.96\.0\.10"/);
+});
