@@ -133,6 +133,18 @@ void test("rejects service account names that would make the joined selector too
   assert.deepEqual(policy?.inbound_rules, [{ action: "deny" }]);
 });
 
+void test("counts only a pod's named ports toward their limit", () => {
+  const codesOf = (port: (i: number) => object) => convert([pod({}, {}, [{ ports: times(1025, port) }])]).codes;
+  assert.deepEqual(
+    codesOf((i) => ({ containerPort: 20_000 + i, hostPort: 20_000 + i, protocol: "UDP" })),
+    [],
+  );
+  assert.deepEqual(
+    codesOf((i) => ({ containerPort: 20_000 + i, name: `p${i}` })),
+    ["over-budget"],
+  );
+});
+
 void test("denies the traffic of oversized pods and service accounts", () => {
   const annotations = { "cni.projectcalico.org/podIPs": times(200, address).join() };
   const containers = times(2000, (i) => ({ ports: [{ name: "dns", containerPort: i + 1 }] }));

@@ -54,11 +54,12 @@ export function checkConverted(kind: DatastoreKind, resource: Resource): Issue |
   const endpoint = (kind === "WorkloadEndpoint" ? resource.spec : undefined) ?? {};
   const { ipNetworks, ports, allowSpoofedSourcePrefixes } = endpoint as WorkloadEndpointSpec;
   const addresses = (ipNetworks?.length ?? 0) + (allowSpoofedSourcePrefixes?.length ?? 0);
+  const namedPorts = ports?.filter(({ name }) => name).length ?? 0;
   const { labelsToApply, selector } = (resource.spec ?? {}) as { labelsToApply?: object; selector?: object };
   return (
     check(Object.keys(labelsToApply ?? selector ?? resource.metadata.labels ?? {}).length, MAX_LABELS, "labels") ??
     check(addresses, MAX_POD_ADDRESSES, "addresses and source prefixes") ??
-    check((ipNetworks?.length || 1) * (ports?.length ?? 0), MAX_POD_PORTS, "pairs of an address and a named port") ??
+    check((ipNetworks?.length || 1) * namedPorts, MAX_POD_PORTS, "pairs of an address and a named port") ??
     check(jsonBytes(resource), MAX_CONVERTED_BYTES, "bytes of labels, addresses and ports")
   );
 }
