@@ -29,6 +29,16 @@ describe("the flow record on PostgreSQL", { skip: skipWithoutPostgres() }, () =>
     );
   });
 
+  test("a manager leaves a connection that has become read-only", async (t) => {
+    const url = await server.createDatabase("demoted");
+    await server.query("ALTER DATABASE demoted SET default_transaction_read_only = on");
+    const { record } = startTestManager(t, {}, { MANAGER_DATABASEURL: url });
+    await waitFor("the problem is reported", () => JSON.stringify(record.problems()).includes("read-only"));
+    // This affects only new connections, as a name that moves to the new primary does.
+    await server.query("ALTER DATABASE demoted RESET default_transaction_read_only");
+    await waitFor("the problem is gone", () => record.problems().length === 0);
+  });
+
   test("a manager reports a server that is down, at its start and later, and recovers", async (t) => {
     const { url } = await create();
     await server.kill();

@@ -159,7 +159,9 @@ export class Writer {
       this.#hasSnapshot = false;
       this.#tickets = new Tickets();
       this.#space = undefined;
-      // The connection stays open otherwise, because readers cannot open a file on a full disk alone.
+      // The server may have become a standby, and only a new connection reaches the primary.
+      if (url !== "") await this.close().catch(() => {});
+      // SQLite stays open otherwise, because readers cannot open a file on a full disk alone.
       if (url === "" && isDamage(error)) {
         await this.close().catch(() => {});
         for (const suffix of ["-wal", "-shm"]) rmSync(file + suffix, { force: true });
