@@ -1,13 +1,13 @@
 /** Decides deletions of Tiers and of the ClusterInformation. See docs/reference/admission.md#deletions. */
 import { type Clock, sleep } from "@bulrush/base";
-import { deletionRisk, FORCE_DELETE_ANNOTATION } from "@bulrush/model";
+import { deletionRisk, FORCE_DELETE_ANNOTATION, isPolicyKind } from "@bulrush/model";
 import type { DatastoreConnection } from "../pipeline/datastore-connection.ts";
 import type { Pipeline } from "../pipeline/pipeline.ts";
 import type { Deleted } from "./review.ts";
 
 interface Sources {
   readonly clock: Clock;
-  readonly pipeline: Pick<Pipeline, "isLocked" | "tiers">;
+  readonly pipeline: Pick<Pipeline, "isLocked" | "tiers" | "backlogs" | "hurry">;
   readonly datastore?: Pick<DatastoreConnection, "ignoresApiGroup">;
 }
 
@@ -31,10 +31,14 @@ export async function reviewDeletion(
 
   const dependsOnPolicies = deletionRisk(deleted, 0) === undefined;
   const deadlineMs = clock.monotonicMs() + CATCH_UP_MS;
-  while (dependsOnPolicies && currentRisk() !== undefined && clock.monotonicMs() < deadlineMs)
+  while (dependsOnPolicies && currentRisk() !== undefined && clock.monotonicMs() < deadlineMs) {
+    pipeline.hurry();
     await sleep(clock, POLL_MS, signal);
+  }
   const risk = currentRisk();
   if (risk === undefined) return undefined;
+  if (dependsOnPolicies && pipeline.backlogs().some((backlog) => isPolicyKind(backlog.kind)))
+    return `Typha is still reading recent changes of policies, so try again in a few seconds. Before them: ${risk}`;
   const [group] = apiVersion.split("/");
   const command = `kubectl annotate ${kind.toLowerCase()}.${group} ${metadata.name} ${FORCE_DELETE_ANNOTATION}=true`;
   return `${risk}. To delete it anyway, first run: ${command}`;

@@ -42,6 +42,8 @@ async function start(t: TestContext) {
       ledger: convertResources([policy("stored", 6)], { budget: BUDGET }).ledger,
       isLocked: false,
       tiers: new TierMembers(),
+      backlogs: () => [],
+      hurry() {},
     },
     budget: BUDGET,
     clock,
