@@ -344,7 +344,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     identifyNode: auth.identifyNode,
     podRevision: () => server.podRevision(),
     onAccepted: (transport, timeoutMs) => server.accept(transport, timeoutMs),
-    onRefused: (transport, reason) => server.refuse(transport, "identity", reason),
+    onRefused: (transport, { code, reason }) => server.refuse(transport, code, reason),
     load: balancer && ((reserve) => balancer.load(reserve)),
     peerViews: fleet.local,
     addManagerRoutes(app) {

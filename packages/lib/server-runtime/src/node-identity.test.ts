@@ -82,3 +82,17 @@ test("without a key set, a reviewed token outlasts the API server by two minutes
     /Failed to review the token: .*ECONNREFUSED.*signing keys/,
   );
 });
+
+test("a review that fails or is throttled is transient, and one that refuses the token is not", async () => {
+  const { cluster, identify } = start();
+  cluster.publishesKeys = false;
+  assert.equal((await identify("invalid"))?.isTransient, false);
+  cluster.gate = () => Promise.reject(new Error("connect ECONNREFUSED"));
+  const refusals = new Set<string | undefined>();
+  for (let i = 0; i < 40; i++) {
+    const identity = await identify(cluster.issue(AGENT, AUDIENCE, boundTo(`n${i}`)));
+    assert.equal(identity?.isTransient, true);
+    refusals.add(identity.refusal?.split(" ")[0]);
+  }
+  assert.deepEqual([...refusals], ["Failed", "Too"]);
+});

@@ -9,6 +9,8 @@ export interface NodeIdentity {
   /** True if the client has proved to be the manager instead. */
   readonly isManager?: boolean | undefined;
   readonly refusal?: string | undefined;
+  /** True if the token could not be checked, so that the client should try again soon. */
+  readonly isTransient?: boolean | undefined;
 }
 
 /** The tokens that a server accepts from agents. */
@@ -70,14 +72,15 @@ async function findOwner(
   token: string,
   audience: string,
   address: string,
-): Promise<TokenOwner | { readonly refusal: string }> {
+): Promise<TokenOwner | { readonly refusal: string; readonly isTransient: boolean }> {
   try {
     const claims = await verifier.verify(token, audience);
     return { username: claims.sub, node: v.is(NODE_CLAIM, claims) ? claims["kubernetes.io"].node.name : undefined };
   } catch (error) {
     const decision = await reviewer.review(token, audience, address);
     if ("user" in decision) return { username: decision.user.username, node: decision.user.extra?.[NODE_EXTRA]?.[0] };
-    return { refusal: `${safeMessageOf(decision.error)}. The local check failed too: ${safeMessageOf(error)}` };
+    const refusal = `${safeMessageOf(decision.error)}. The local check failed too: ${safeMessageOf(error)}`;
+    return { refusal, isTransient: decision.status !== 401 };
   }
 }
 

@@ -97,3 +97,9 @@ test("bearerToken() accepts no other spelling of a token", () => {
   assert.equal(bearerToken("bearer  a.b-c_d"), "a.b-c_d");
   for (const space of ["\u0085", "\u00a0", "\t", " "]) assert.equal(bearerToken(`Bearer a.b${space}c`), undefined);
 });
+
+test("a key that is listed twice verifies its tokens", async () => {
+  const { key, token } = await issue("a");
+  const verifier = new TokenVerifier(async () => ({ keys: [key, { ...key }] }), new ManualClock(0));
+  assert.equal((await verifier.verify(token, "typha")).sub, "agent");
+});

@@ -118,7 +118,10 @@ export class TokenVerifier {
 
   async #loadKeys(): Promise<void> {
     try {
-      this.#keys = createLocalJWKSet((await this.#get("/openid/v1/jwks")) as JSONWebKeySet);
+      const { keys } = (await this.#get("/openid/v1/jwks")) as JSONWebKeySet;
+      // The API server lists a key once for each file that has it, and jose refuses a token that several keys match.
+      const distinct = new Map(keys.map((key) => [JSON.stringify(key), key]));
+      this.#keys = createLocalJWKSet({ keys: [...distinct.values()] });
       this.#hasKeys = true;
       this.#keysProblem = undefined;
     } catch (error) {

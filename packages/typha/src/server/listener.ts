@@ -5,7 +5,7 @@ import { HandshakeLimiter } from "./handshake-limiter.ts";
 import { type HandshakeTimer, startHandshakeTimer } from "./handshake-timer.ts";
 import { remoteAddressOf } from "./peer-name.ts";
 import { ReplicaConnections } from "./replica-connections.ts";
-import { SyncEndpoint, type SyncEndpointOptions } from "./sync-endpoint.ts";
+import { type Refusal, SyncEndpoint, type SyncEndpointOptions } from "./sync-endpoint.ts";
 import { expiryProblem, type TlsMaterial } from "./tls-material.ts";
 import type { Transport } from "./transport.ts";
 
@@ -20,7 +20,7 @@ interface ListenerOptions extends SyncEndpointOptions {
   /** Receives an authenticated client. Its hello must arrive within `timeoutMs`. */
   readonly onAccepted: (transport: Transport, timeoutMs: number) => void;
   /** Called when a client's certificate or token is rejected, so that the server can send the reason to the client. */
-  readonly onRefused: (transport: Transport, reason: string) => void;
+  readonly onRefused: (transport: Transport, refusal: Refusal) => void;
 }
 
 type State =
@@ -217,7 +217,7 @@ export class SyncListener {
     return true;
   }
 
-  #onUpgraded(transport: Transport, refusal: string | undefined): void {
+  #onUpgraded(transport: Transport, refusal: Refusal | undefined): void {
     const handshake = this.#handshakes.get(transport.peer);
     handshake?.finish();
     if (handshake?.timer === undefined) transport.destroy();

@@ -5,7 +5,7 @@ import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
 import { type Clock, hasCode, must } from "@bulrush/base";
 import { setServerTlsContext } from "@bulrush/base/tls";
-import { isCalicoProtocol, SYNC_PATH } from "@bulrush/proto";
+import { isCalicoProtocol, type RejectCode, SYNC_PATH } from "@bulrush/proto";
 import {
   type CompareResponse,
   type PeerState,
@@ -30,6 +30,12 @@ import { readTlsMaterial, serverContextOptions, type SyncTlsSettings } from "./t
 import { TlsReloader } from "./tls-reloader.ts";
 import type { Transport } from "./transport.ts";
 import { createWebsocketUpgrader } from "./websocket-transport.ts";
+
+/** Why a client that has opened a WebSocket is not served. */
+export interface Refusal {
+  readonly code: RejectCode;
+  readonly reason: string;
+}
 
 /** The data that a replica serves to its peers. `compare` returns undefined for another process or an unknown syncer type. */
 export interface PeerViews {
@@ -112,7 +118,7 @@ export class SyncEndpoint {
    */
   constructor(
     options: SyncEndpointOptions,
-    onUpgraded: (transport: Transport, refusal: string | undefined) => void,
+    onUpgraded: (transport: Transport, refusal: Refusal | undefined) => void,
     keepAlive?: KeepAlive,
   ) {
     this.#options = options;
@@ -141,14 +147,16 @@ export class SyncEndpoint {
     });
     this.#server.on("upgrade", (request, socket, head) => {
       const peer = must(this.#peers.get(request.socket), "the peer of an upgrade");
-      const finish = ({ refusal, ...identity }: NodeIdentity): void => {
+      const finish = ({ refusal, isTransient, ...identity }: NodeIdentity): void => {
         const client = { peer: peer.name, ...identity, certificate: peer.certificate };
         const podRevision = refusal === undefined ? options.podRevision?.() : undefined;
         const result = upgrade(request, socket, head, client, podRevision);
         if ("problem" in result) peer.requestProblem = result.problem;
         else {
           this.#peers.delete(request.socket);
-          onUpgraded(result.transport, refusal);
+          // A client avoids a replica that has refused its identity, but retries this code promptly.
+          const code = isTransient === true ? "not-in-sync" : "identity";
+          onUpgraded(result.transport, refusal === undefined ? undefined : { code, reason: refusal });
         }
       };
       if (peer.refusal !== undefined || options.identifyNode === undefined) finish({ refusal: peer.refusal });
@@ -264,7 +272,10 @@ export class SyncEndpoint {
         if (peer === undefined || peer.refusal !== undefined) throw httpError(403, "A client certificate is required");
         const identity = await identifyNode?.(headers.authorization, socket.remoteAddress ?? "");
         if (identity !== undefined && identity.isManager !== true)
-          throw httpError(403, identity.refusal ?? "A token of ManagerServiceAccount is required");
+          throw httpError(
+            identity.isTransient === true ? 503 : 403,
+            identity.refusal ?? "A token of ManagerServiceAccount is required",
+          );
       });
       addManagerRoutes?.(routes);
     });

@@ -69,7 +69,7 @@ export async function serve(
     metrics,
     podRevision: () => 41n,
     onAccepted: (transport, timeoutMs) => server.accept(transport, timeoutMs),
-    onRefused: (transport, reason) => server.refuse(transport, "identity", reason),
+    onRefused: (transport, { code, reason }) => server.refuse(transport, code, reason),
   });
   listener.start();
   after(() => {

@@ -90,8 +90,9 @@ export function serveUploads(
         const problem = certificate ? checkIdentity(identityOf(certificate), rule) : "A client certificate is required";
         if (problem !== undefined) throw httpError(403, problem);
       }
-      const { node, refusal } = (await auth.identifyNode?.(request.headers.authorization, request.ip)) ?? {};
-      if (refusal !== undefined) throw httpError(401, refusal);
+      const { node, refusal, isTransient } =
+        (await auth.identifyNode?.(request.headers.authorization, request.ip)) ?? {};
+      if (refusal !== undefined) throw httpError(isTransient === true ? 503 : 401, refusal);
       const bytes = Math.min(Number(request.headers["content-length"] ?? Infinity), MAX_BODY_BYTES);
       const limitBytes = bytes > SMALL_BODY_BYTES ? MAX_BUFFERED_BYTES / 2 : MAX_BUFFERED_BYTES;
       const isFull = bufferedBytes + bytes > limitBytes;
