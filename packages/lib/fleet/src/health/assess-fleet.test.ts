@@ -221,6 +221,22 @@ const cases: readonly [
   ["a complete rollout", [matching(OK)], "", true, {}, OWN],
   ["a rollout to no agent", [matching(serving())], "NoAgents", false, { nodes: [] }, OWN],
   ["a rollout with a silent replica", [matching(OK), DOWN], "TyphaUnreachable", false, {}, OWN],
+  [
+    "a rollout to named nodes beside a silent replica",
+    [matching(OK), DOWN],
+    "TyphaUnreachable",
+    true,
+    {},
+    { ...OWN, nodes: ["a"] },
+  ],
+  [
+    "a rollout to a node that a silent replica may serve",
+    [matching(OK), DOWN],
+    "AgentsUnknown TyphaUnreachable",
+    false,
+    {},
+    { ...OWN, nodes: ["a", "b"] },
+  ],
   ["a rollout through a replica that was not queried", [matching(serving()), OK], "TyphaNotQueried", false, {}, OWN],
   [
     "a rollout that a replica lacks",

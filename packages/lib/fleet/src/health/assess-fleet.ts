@@ -118,11 +118,13 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
   const certificates = states.flatMap(({ report }) => report.certificates);
   // An agent that has just moved has acknowledged nothing on its new connection. A rollout has to wait for that anyway.
   const expectsNewConnections = !scope.isInstallation && states.some(({ report }) => isMovingClients(report, nowMs));
+  // A replica that serves none of the named nodes does not affect their rollout. If it may, they are AgentsUnknown.
+  const needsEveryReplica = scope.nodes === undefined || scope.manifests === undefined;
   const all = [
     // These come first, because they cause other problems.
     ...missingObjects(states, scope),
     ...discoveryProblems(facts),
-    ...replicas.flatMap((replica) => replicaProblems(replica, hasReadyReplica)),
+    ...replicas.flatMap((replica) => replicaProblems(replica, hasReadyReplica, needsEveryReplica)),
     ...(rejected.length > 0 ? [clientsRejected(rejected)] : []),
     ...certificateProblems(certificates, nowMs),
     ...(nodes?.length === 0 && agents.length === 0 ? [noAgents(shadows.size > 0)] : []),
@@ -286,7 +288,7 @@ function discoveryProblems({ replicas, discoveryError, nodes, cluster }: FleetFa
  * @problem TyphaStale A replica receives no changes from the datastore. Remedy: Check the datastore and the network.
  * @problem TyphaNotReady A replica is not ready. Remedy: Correct the cause in the message, or read its log.
  */
-function replicaProblems(replica: Replica, hasReadyReplica: boolean): FleetProblem[] {
+function replicaProblems(replica: Replica, hasReadyReplica: boolean, isNeeded: boolean): FleetProblem[] {
   const { name, address } = replica;
   const terminating = (hasReadyReplica ? warning : error)(
     "TyphaTerminating",
@@ -298,7 +300,8 @@ function replicaProblems(replica: Replica, hasReadyReplica: boolean): FleetProbl
     if (replica.isTerminating) return [terminating];
     const where = address === null || name === address ? "" : ` at ${address}`;
     const remedy = "Check that the replica is running, and that the other replicas can reach its sync port";
-    return [error("TyphaUnreachable", name, `Typha ${name} does not respond${where}: ${replica.error}`, remedy)];
+    const message = `Typha ${name} does not respond${where}: ${replica.error}`;
+    return [(isNeeded ? error : warning)("TyphaUnreachable", name, message, remedy)];
   }
   const { report, staleMs, staleKinds = [] } = replica.value;
   if (report.status.state === "draining") return hasReadyReplica ? [] : [terminating];
