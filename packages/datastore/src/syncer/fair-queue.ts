@@ -155,10 +155,11 @@ export class FairQueue {
       }
   }
 
-  /** Yields the keys of a kind's throttled events. */
-  *keys(kind: DatastoreKind): Generator<ItemKey> {
+  /** Yields the keys of a kind's throttled events, or only of its deletions. */
+  *keys(kind: DatastoreKind, only?: "deletions"): Generator<ItemKey> {
     for (const { lanes } of this.#backlogged.values())
-      for (const { event } of lanes.get(kind)?.deliveryOrder ?? []) yield event.key;
+      for (const { event } of lanes.get(kind)?.deliveryOrder ?? [])
+        if (only === undefined || event.isDeletion) yield event.key;
   }
 
   backlogs(): Backlog[] {

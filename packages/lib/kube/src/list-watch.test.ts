@@ -119,7 +119,8 @@ test("a list repeats only the page that got HTTP 429 with Retry-After", async (t
   const clock = systemClock();
   const skippingPauses: Clock = { ...clock, after: (ms, action) => clock.after(ms === 1000 ? 0 : ms, action) };
   const transport = await serve(t, respond, skippingPauses);
-  const pages = await Array.fromAsync(listPages(transport, SERVICES, { pageSize: 1, signal: t.signal }));
+  const pages: ObjectPage[] = [];
+  for await (const page of listPages(transport, SERVICES, { pageSize: 1, signal: t.signal })) pages.push(page);
   assert.deepEqual(
     pages.flatMap(({ objects }) => objects),
     ["a", "b", "c"],

@@ -21,6 +21,13 @@ export class TierMembers {
     return this.#counts;
   }
 
+  /** Counts the enforced and staged policies of a tier, except those with a path in `ignored`. */
+  countWithout(tier: string, ignored: ReadonlySet<string>): number {
+    const { enforced = 0, staged = 0 } = this.#counts.get(tier) ?? {};
+    const ignoredMembers = [...ignored].filter((path) => this.#tiers.get(path) === tier);
+    return enforced + staged - ignoredMembers.length;
+  }
+
   onUpdate({ key, path, value }: Update): void {
     if (key.type !== "Policy") return;
     const field = POLICY_KINDS[key.kind].staged ? "staged" : "enforced";

@@ -22,6 +22,7 @@ import {
   takeTurns,
 } from "@bulrush/server-runtime";
 import type { Logger } from "@bulrush/runtime";
+import { awaitIdentity } from "./await-identity.ts";
 import { type CertificateExpiry, clientCertificateExpiry, clientCertificateProblem } from "./client-identity.ts";
 import type { RateLimitedLog } from "./rate-limited-log.ts";
 import { remoteAddressOf } from "./peer-name.ts";
@@ -159,8 +160,11 @@ export class SyncEndpoint {
           onUpgraded(result.transport, refusal === undefined ? undefined : { code, reason: refusal });
         }
       };
-      if (peer.refusal !== undefined || options.identifyNode === undefined) finish({ refusal: peer.refusal });
-      else void options.identifyNode(request.headers.authorization, request.socket.remoteAddress ?? "").then(finish);
+      const { identifyNode, clock } = options;
+      if (peer.refusal !== undefined || identifyNode === undefined) return finish({ refusal: peer.refusal });
+      const identify = (): Promise<NodeIdentity> =>
+        identifyNode(request.headers.authorization, request.socket.remoteAddress ?? "");
+      void awaitIdentity(identify, socket, clock).then(finish);
     });
   }
 

@@ -1,13 +1,13 @@
 /** Decides deletions of Tiers and of the ClusterInformation. See docs/reference/admission.md#deletions. */
 import { type Clock, sleep } from "@bulrush/base";
-import { deletionRisk, FORCE_DELETE_ANNOTATION, isPolicyKind } from "@bulrush/model";
+import { deletionRisk, FORCE_DELETE_ANNOTATION } from "@bulrush/model";
 import type { DatastoreConnection } from "../pipeline/datastore-connection.ts";
 import type { Pipeline } from "../pipeline/pipeline.ts";
 import type { Deleted } from "./review.ts";
 
 interface Sources {
   readonly clock: Clock;
-  readonly pipeline: Pick<Pipeline, "isLocked" | "tiers" | "backlogs" | "hurry">;
+  readonly pipeline: Pick<Pipeline, "isLocked" | "tiers" | "throttledPaths">;
   readonly datastore?: Pick<DatastoreConnection, "ignoresApiGroup">;
 }
 
@@ -24,21 +24,18 @@ export async function reviewDeletion(
   const { clock, pipeline, datastore } = sources;
   const { apiVersion, kind, metadata } = deleted;
   const currentRisk = (): string | undefined => {
-    const { enforced = 0, staged = 0 } = pipeline.tiers.counts.get(metadata.name) ?? {};
-    return pipeline.isLocked ? undefined : deletionRisk(deleted, enforced + staged);
+    // A namespace's write rate can delay deletions for longer than the API server waits for this review.
+    const policies = pipeline.tiers.countWithout(metadata.name, pipeline.throttledPaths("deletions"));
+    return pipeline.isLocked ? undefined : deletionRisk(deleted, policies);
   };
   if (currentRisk() === undefined || (await datastore?.ignoresApiGroup(apiVersion, signal))) return undefined;
 
   const dependsOnPolicies = deletionRisk(deleted, 0) === undefined;
   const deadlineMs = clock.monotonicMs() + CATCH_UP_MS;
-  while (dependsOnPolicies && currentRisk() !== undefined && clock.monotonicMs() < deadlineMs) {
-    pipeline.hurry();
+  while (dependsOnPolicies && currentRisk() !== undefined && clock.monotonicMs() < deadlineMs)
     await sleep(clock, POLL_MS, signal);
-  }
   const risk = currentRisk();
   if (risk === undefined) return undefined;
-  if (dependsOnPolicies && pipeline.backlogs().some((backlog) => isPolicyKind(backlog.kind)))
-    return `Typha is still reading recent changes of policies, so try again in a few seconds. Before them: ${risk}`;
   const [group] = apiVersion.split("/");
   const command = `kubectl annotate ${kind.toLowerCase()}.${group} ${metadata.name} ${FORCE_DELETE_ANNOTATION}=true`;
   return `${risk}. To delete it anyway, first run: ${command}`;

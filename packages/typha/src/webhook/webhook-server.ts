@@ -13,7 +13,7 @@ import type { Findings, ReviewInput } from "./review.ts";
 export interface RefusalOptions extends Pick<DaemonRuntime, "clock" | "logger" | "metrics"> {
   readonly config: TyphaConfig;
   /** The pipeline of the Felix stream. */
-  readonly pipeline: Pick<Pipeline, "isLocked" | "ledger" | "tiers" | "backlogs" | "hurry">;
+  readonly pipeline: Pick<Pipeline, "isLocked" | "ledger" | "tiers" | "throttledPaths">;
   readonly datastore?: Pick<DatastoreConnection, "ignoresApiGroup">;
   readonly budget?: Budget | undefined;
   /** If set, the server also answers for the startup taint. `signal` aborts when the answer is due. */

@@ -443,6 +443,8 @@ test("list() reads the address spellings that API servers before 1.36 store", as
       return true;
     }),
   );
-  const pages = await Array.fromAsync(driver.list({ kind: "KubernetesService", signal: t.signal }));
-  assert.match(JSON.stringify(pages.flatMap((page) => page.items.map(({ value }) => value))), /"10\.96\.0\.10"/);
+  const values = [];
+  for await (const page of driver.list({ kind: "KubernetesService", signal: t.signal }))
+    values.push(...page.items.map(({ value }) => value));
+  assert.match(JSON.stringify(values), /"10\.96\.0\.10"/);
 });
