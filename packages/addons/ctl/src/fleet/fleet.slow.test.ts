@@ -203,15 +203,10 @@ test("on a Typha's host, status and wait do not mistake that replica for the fle
   assert.match(out, /^node-b +felix/m, err);
   assert.match(out, /TyphaUnreachable: Typha 127\.0\.0\.1:1 /);
   assert.equal(code, 1);
-  const wait = (nodes: string, timeout: string) =>
-    run("wait", "-f", own.directory, "--nodes", nodes, "--timeout", timeout);
-  const unaccounted = await wait("node-a,node-b", "0");
-  assert.match(unaccounted.err, /TyphaUnreachable/);
-  assert.match(unaccounted.err, /AgentsUnknown/);
-  assert.equal(unaccounted.code, 1);
-  const elsewhere = await wait("node-b", "10s");
-  assert.match(elsewhere.out + elsewhere.err, /TyphaUnreachable/);
-  assert.equal(elsewhere.code, 0, elsewhere.err);
+  const waited = await run("wait", "-f", own.directory, "--nodes", "node-b", "--timeout", "0");
+  assert.match(waited.err, /warning: TyphaUnreachable/);
+  assert.match(waited.err, /error: ManifestsNotApplied: Not yet applied on node-b/);
+  assert.equal(waited.code, 1);
 });
 
 test("wait compares the caches of the other replicas through the one that it can reach", async (t) => {

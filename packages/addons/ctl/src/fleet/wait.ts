@@ -35,6 +35,7 @@ const DEFAULT_TIMEOUT_SECS = 300;
 const MAX_SHOWN_PER_KIND = 20;
 /** The warnings that qualify a successful rollout. `status` shows the others. */
 const SHOWN_WARNINGS: ReadonlySet<string> = new Set([
+  "TyphaUnreachable",
   "AgentInShadowMode",
   "ChangePending",
   "ConnectionsKept",
