@@ -1,4 +1,4 @@
-import type { Clock } from "@bulrush/base";
+import { type Clock, sleep } from "@bulrush/base";
 import type { NodeIdentity } from "@bulrush/server-runtime";
 
 const RETRY_MS = 500;
@@ -17,7 +17,7 @@ export async function awaitIdentity(
   const deadlineMs = clock.monotonicMs() + MAX_WAIT_MS;
   let identity = await identify();
   while (identity.isTransient === true && clock.monotonicMs() < deadlineMs) {
-    await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
+    await sleep(clock, RETRY_MS);
     if (socket.destroyed) break;
     identity = await identify();
   }

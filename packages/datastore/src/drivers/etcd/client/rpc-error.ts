@@ -3,6 +3,8 @@ import { messageOf } from "@bulrush/base";
 import { withoutNodeAdvice } from "@bulrush/base/tls";
 import { datastoreCodeOf, DatastoreError, type DatastoreErrorCode } from "../../../api/errors.ts";
 
+const LEARNER_REFUSAL = "rpc not supported for learner";
+
 /**
  * Maps etcd error messages to codes, for cases where the gRPC status is ambiguous. The messages come from etcd's
  * api/v3rpc/rpctypes/error.go.
@@ -19,7 +21,7 @@ const CODES_BY_MESSAGE: readonly (readonly [text: string, code: DatastoreErrorCo
   ["revision of auth store is old", "DATASTORE_UNAUTHORIZED"],
   ["permission denied", "DATASTORE_UNAUTHORIZED"],
   ["too many requests", "DATASTORE_TOO_MANY_REQUESTS"],
-  ["rpc not supported for learner", "DATASTORE_CONNECTION_REFUSED"],
+  [LEARNER_REFUSAL, "DATASTORE_CONNECTION_REFUSED"],
 ];
 
 const CODES_BY_STATUS: Readonly<Partial<Record<number, DatastoreErrorCode>>> = {
@@ -71,7 +73,7 @@ export function isMemberUnavailable(error: unknown): boolean {
 
 /** Returns true if a member that does not vote yet refused the request, without applying it. */
 export function isLearner(error: unknown): boolean {
-  return detailsOf(error).includes("rpc not supported for learner");
+  return detailsOf(error).includes(LEARNER_REFUSAL);
 }
 
 /** Returns true if the request was never sent because a concurrent failover had closed the channel. */
