@@ -180,6 +180,52 @@ test("next() fails a half-open watch, and the next watch uses a new connection",
   second.close();
 });
 
+/** Opens a watch after a write, and leaves it idle until it has sent its progress request and the ping. */
+async function idleWatch(fixture: Fixture) {
+  const index = fixture.etcd.watches.length;
+  const opening = fixture.driver.watch({ kind: "Tier", revision: `100@${CLUSTER_ID.toString(16)}`, signal: NEVER });
+  const server = await fixture.etcd.watch(index);
+  server.send({ created: true, header: header(101) });
+  const stream = await opening;
+  const next = stream.next();
+  await fixture.clock.advance(IDLE_MS);
+  await server.received(3);
+  return { stream, server, next };
+}
+
+test("next() keeps a watch behind a proxy that ignores progress requests", async () => {
+  const { stream, server, next } = await idleWatch(await createFixture());
+  server.send({ created: true, canceled: true, watch_id: ALL_WATCHES });
+  assert.equal(formatEvents(await next), "bookmark 100");
+  server.send({ header: header(102), events: [put("a", 102)] });
+  assert.equal(formatEvents(await stream.next()), "added a@102");
+  stream.close();
+});
+
+test("next() fails a watch behind a proxy that has lost etcd", async () => {
+  let isDown = false;
+  const unavailable = { code: status.UNAVAILABLE, details: "connection refused" };
+  const { server, next } = await idleWatch(
+    await createFixture({ onRange: () => (isDown ? unavailable : { header: header(101) }) }),
+  );
+  isDown = true;
+  server.send({ created: true, canceled: true, watch_id: ALL_WATCHES });
+  assert.equal(formatEvents(await next), "error DATASTORE_TIMEOUT");
+});
+
+test("next() requires progress from a member that has sent it before", async () => {
+  const fixture = await createFixture();
+  const { stream, server, next } = await idleWatch(fixture);
+  server.send({ header: header(101), watch_id: ALL_WATCHES });
+  assert.equal(formatEvents(await next), "bookmark 101");
+  const hung = stream.next();
+  await fixture.clock.advance(IDLE_MS);
+  await server.received(4);
+  await fixture.clock.advance(RESPONSE_TIMEOUT_MS);
+  assert.equal(formatEvents(await hung), "error DATASTORE_TIMEOUT");
+  assert.equal(server.requests.length, 4);
+});
+
 // etcd ignores progress requests until the first write after the list.
 test("next() tolerates a missing progress response if nothing was written since the list", async () => {
   const fixture = await createFixture();

@@ -26,12 +26,24 @@ export interface EtcdWatchOptions {
   readonly read: (event: Event, revision: string) => WatchEvent | undefined;
 }
 
+/** A watch of an empty range. Both etcd and its proxy refuse it at once, and so show that they read the stream. */
+const PING: EtcdWatchRequest = {
+  create_request: {
+    key: Buffer.from("b"),
+    range_end: Buffer.from("a"),
+    start_revision: 0n,
+    progress_notify: false,
+    fragment: false,
+  },
+};
+
 /**
  * A watch on a range of etcd keys. It reads the stream only during `next`, which provides backpressure.
  *
  * After `idleMs` without a message, the watch sends a progress request. If no response arrives within
  * `responseTimeoutMs`, the connection is considered half-open and is closed. etcd ignores such a request until it has
- * had a write since the list, so only a request that was sent after a write is known to be owed a response.
+ * had a write since the list, so only a request that was sent after a write is known to be owed a response. etcd's gRPC
+ * proxy ignores them all, so a member that has never responded to one also gets {@link PING}.
  *
  * All events of a revision are delivered together, because the caller resumes after the last revision it received. etcd
  * may fragment a response in the middle of a revision, so the events of a fragment's last revision are buffered.
@@ -119,6 +131,7 @@ export class EtcdWatch implements WatchStream {
         if (progress === "requested" && !hasAdvanced) return [{ type: "bookmark", revision: this.#revision }];
         progress = hasAdvanced ? "owed" : "requested";
         this.#send({ progress_request: {} });
+        if (hasAdvanced && !this.#open.member.hasSentProgress) this.#send(PING);
         continue;
       }
       progress = "unrequested";
@@ -128,7 +141,9 @@ export class EtcdWatch implements WatchStream {
         this.close();
         return undefined;
       }
+      if (response.created && response.canceled) return this.#afterPing();
       if (response.canceled) return this.#fail(canceledError(response, this.#open));
+      if (response.watch_id === ALL_WATCHES) this.#open.member.hasSentProgress = true;
       this.serverRevision = response.header?.revision ?? this.serverRevision;
       const events = await this.#eventsOf(response);
       if (events.length > 0) return events;
@@ -145,6 +160,13 @@ export class EtcdWatch implements WatchStream {
     this.#options.request.signal.removeEventListener("abort", this.#onAbort);
     this.#open.call.cancel();
     this.#wake?.();
+  }
+
+  /** A proxy answers the ping itself, so only a read shows that etcd is behind it. */
+  async #afterPing(): Promise<readonly WatchEvent[] | undefined> {
+    const isAlive = await this.#readServerRevision();
+    if (this.#isClosed) return undefined;
+    return isAlive ? [{ type: "bookmark", revision: this.#revision }] : this.#fail(this.#handleTimeout());
   }
 
   /** Updates `serverRevision` over the watch's connection. Returns false if the server does not respond. */

@@ -55,6 +55,8 @@ export type WatchCall = ClientDuplexStream<Buffer, Buffer>;
 export class EtcdMember {
   /** The endpoint URL, for logs and errors. */
   readonly name: string;
+  /** True once the member has responded to a watch's progress request. */
+  hasSentProgress = false;
   readonly #client: Client;
   readonly #login: Login | undefined;
   readonly #clock: Clock;
