@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
+import { chmodSync } from "node:fs";
 import { after, before, describe, test } from "node:test";
 import { flow, pod, RecordRig, recordSuite, startTestManager } from "@bulrush/manager/testing";
-import { waitFor } from "@bulrush/testkit";
+import { CertificateAuthority, waitFor } from "@bulrush/testkit";
 import { PostgresServer, skipWithoutPostgres } from "../../harness/postgres-server.ts";
 
 describe("the flow record on PostgreSQL", { skip: skipWithoutPostgres() }, () => {
@@ -54,4 +55,38 @@ describe("the flow record on PostgreSQL", { skip: skipWithoutPostgres() }, () =>
       if (!isLast) await server.kill();
     }
   });
+});
+
+describe("a PostgreSQL server with a private CA", { skip: skipWithoutPostgres() }, () => {
+  const { caFile, certFile, keyFile } = new CertificateAuthority().issue({
+    commonName: "db",
+    ips: ["127.0.0.1"],
+    dnsNames: ["localhost"],
+  });
+  let server: PostgresServer;
+  before(async () => {
+    chmodSync(keyFile, 0o600);
+    server = await PostgresServer.start({ ssl: "on", ssl_cert_file: certFile, ssl_key_file: keyFile });
+  });
+  after(() => server.stop());
+
+  for (const [name, parameters, usesTls] of [
+    ["unset", "", "t"],
+    ["disabled", "?sslmode=disable", "f"],
+    ["verified", `?sslmode=verify-full&sslrootcert=${caFile}`, "t"],
+  ] as const)
+    test(`is reached ${usesTls === "t" ? "with" : "without"} TLS if the mode is ${name}`, async (t) => {
+      const url = (await server.createDatabase(name)) + parameters;
+      startTestManager(t, {}, { MANAGER_DATABASEURL: url });
+      await waitFor("the first write", () => server.query("TABLE watch_periods", name));
+      const sessions = `SELECT DISTINCT ssl FROM pg_stat_ssl JOIN pg_stat_activity USING (pid) WHERE datname = '${name}' AND client_addr IS NOT NULL`;
+      assert.equal(await server.query(sessions), usesTls);
+    });
+
+  for (const mode of ["prefer", "require"])
+    test(`is verified with sslmode=${mode}, and the problem names sslrootcert`, async (t) => {
+      const url = `${await server.createDatabase()}?sslmode=${mode}`;
+      const { record } = startTestManager(t, {}, { MANAGER_DATABASEURL: url });
+      await waitFor("the problem", () => assert.match(JSON.stringify(record.problems()), /sslrootcert/));
+    });
 });

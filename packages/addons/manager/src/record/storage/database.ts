@@ -3,9 +3,8 @@ import { appendFileSync, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { DatabaseSync, type SQLInputValue } from "node:sqlite";
 import { memoize } from "@bulrush/base";
-import { CompiledQuery, type Dialect, Kysely, PostgresDialect, SqliteDialect, type SqliteStatement } from "kysely";
-import type { ClientConfig } from "pg";
-import { createTlsContext, type TlsContextOptions } from "@bulrush/base/tls";
+import { type Dialect, Kysely, SqliteDialect, type SqliteStatement } from "kysely";
+import { postgresDialect } from "./postgres.ts";
 import type { Tables } from "./schema.ts";
 
 export interface DatabaseLocation {
@@ -62,36 +61,4 @@ function sqliteDialect(file: string, role: Role): Dialect {
     },
   };
   return new SqliteDialect({ database });
-}
-
-async function postgresDialect(connectionString: string, role: Role): Promise<Dialect> {
-  const { Client, Pool, types } = await import("pg");
-  // The driver would return these as strings. The record's values and sums fit in a number.
-  types.setTypeParser(types.builtins.INT8, Number);
-  types.setTypeParser(types.builtins.NUMERIC, Number);
-  const { parse } = await import("pg-connection-string");
-  // Parsing reads the certificate files, so each connection does it again.
-  class TlsClient extends Client {
-    constructor(options?: ClientConfig) {
-      // The driver itself merges the two in this way.
-      super(withTlsContext({ ...options, ...parse(connectionString) } as ClientConfig));
-    }
-  }
-  const pool = new Pool({ Client: TlsClient, max: 1, connectionTimeoutMillis: 5000, idleTimeoutMillis: 0 });
-  // The next statement reports a lost connection. Without listeners, its event would end the thread.
-  pool.on("error", () => {}).on("connect", (client) => client.on("error", () => {}));
-  // A frozen replica must not keep the writers' lock, nor an abandoned query run on.
-  const timeout = role === "writer" ? "idle_in_transaction_session_timeout" : "statement_timeout";
-  // These statements are too short to gain from compilation or parallel workers, and their lookups hit cached pages.
-  const planner = "SET jit = off; SET max_parallel_workers_per_gather = 0; SET random_page_cost = 1.1";
-  const setUp = CompiledQuery.raw(`SET ${timeout} = '20s'; ${planner}`);
-  return new PostgresDialect({ pool, onCreateConnection: async (each) => void (await each.executeQuery(setUp)) });
-}
-
-/** Replaces the TLS context that the driver would build from `sslrootcert`, `sslcert` and `sslkey`. */
-function withTlsContext(config: ClientConfig): ClientConfig {
-  const ssl = config.ssl === true ? {} : config.ssl;
-  if (typeof ssl !== "object") return config;
-  const { ca, cert, key } = ssl as TlsContextOptions;
-  return { ...config, ssl: { ...ssl, secureContext: createTlsContext({ ca, cert, key }) } };
 }
