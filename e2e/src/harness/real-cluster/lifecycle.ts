@@ -140,12 +140,13 @@ export async function rebootUnderTraffic(cluster: Cluster, count: number): Promi
 
 /**
  * Lists a node's kernel objects and files. The kubelet creates the empty hostPath directories, so they do not count.
+ * Nor does the gate's executable, which some runtimes need to delete older pods.
  */
 const NODE_INVENTORY = `
   nft list tables; iptables-save; ip6tables-save; ip -brief link
   for family in -4 -6; do ip -N $family route show table all; ip -N $family rule; done
   shopt -s nullglob
-  find /etc/cni /opt/cni /{run,var/lib,var/log}/{calico,bulrush}* ! -type d`;
+  find /etc/cni /opt/cni /{run,var/lib,var/log}/{calico,bulrush}* ! -type d ! -path /opt/cni/bin/bulrush-gate`;
 
 /**
  * Uninstalls Bulrush while a deny policy is in effect. Checks that nothing is left behind and, with `checkPods`, that

@@ -58,10 +58,10 @@ export async function expectWebhook(cluster: Cluster): Promise<void> {
   );
 }
 
-/** Waits until no file of Bulrush is in the node's directories, and no generated Secret in the cluster. */
+/** Waits until no file of Bulrush but the gate's executable is in the node's directories, and no generated Secret in the cluster. */
 export async function expectNoLeftovers(cluster: Cluster, { sandbox, layout }: ClusterNode): Promise<void> {
   const files = await sandbox.shell(
-    `nft list tables; find ${layout.confDir} ${layout.binDir} /var/lib/bulrush ! -type d`,
+    `nft list tables; find ${layout.confDir} ${layout.binDir} /var/lib/bulrush ! -type d ! -path ${layout.binDir}/bulrush-gate`,
   );
   assert.doesNotMatch(files, /calico|bulrush/);
   await waitFor(

@@ -133,6 +133,8 @@ labTests(import.meta.filename, () => {
   });
 
   test("refuses while the agent runs, then restores the node and keeps pods connected", TIMEOUT, async () => {
+    // The gate's executable stays, because some runtimes need it to delete older pods.
+    writeFileSync(join(FILES, "bulrush-gate"), "");
     const original = nodeState();
     const agent = await startAgent([
       "table ip calico",

@@ -120,6 +120,10 @@ export class ChainedGate {
     const { config, monitor } = this.#options;
     const { CNIConfDir, CNIGateFile } = config;
     if (this.#withdrawn !== undefined) return this.#withdraw(this.#withdrawn);
+    if (await monitor.loadsSeveralConfigs()) {
+      const reason = "the runtime loads several CNI configurations, so pods would join the network twice";
+      return this.#withdraw(this.#inactive(reason, "Set containerd's max_conf_num to 1 and restart the agent"));
+    }
     const placement = await placeGate(
       config,
       () => this.#recordWrite(),

@@ -114,10 +114,25 @@ export async function readConfigs(confDir: string): Promise<ConfigFile[]> {
 async function readConfig(confDir: string, name: string): Promise<ConfigFile> {
   const text = await readFile(join(confDir, name), "utf8").catch(() => "");
   try {
-    return { name, text, list: parseConfig({ name, text }) };
+    const complete = name.endsWith(".conflist") ? await withPluginFiles(confDir, text) : text;
+    return { name, text, list: parseConfig({ name, text: complete }) };
   } catch {
     return { name, text, list: undefined };
   }
+}
+
+/**
+ * Since libcni 1.3, a list may have no `plugins`, and keep them in a directory with the network's name. The runtime would
+ * put those behind the gate of a copy, so they are inlined.
+ */
+async function withPluginFiles(confDir: string, text: string): Promise<string> {
+  const config: unknown = JSON.parse(text);
+  if (!isObject(config) || "plugins" in config || config["loadOnlyInlinedPlugins"] === true) return text;
+  const directory = join(confDir, String(config["name"]));
+  const names = (await listConfigs(directory)).filter((name) => name.endsWith(".conf"));
+  const texts = await Promise.all(names.map((name) => readFile(join(directory, name), "utf8")));
+  const plugins = texts.map((plugin): unknown => JSON.parse(plugin));
+  return JSON.stringify({ ...config, loadOnlyInlinedPlugins: true, plugins });
 }
 
 /** Returns a file's configuration as a list. Throws if it is invalid. */

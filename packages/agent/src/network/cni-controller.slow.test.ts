@@ -190,6 +190,38 @@ describe("CNI files", { timeout: 120_000 }, () => {
     assert.match(health.summary().text, /no pod has started since/);
   });
 
+  test("removes its copy if the runtime attaches a pod to a second configuration", async () => {
+    await startOpen();
+    const path = writeResult("a", FLANNEL, 0);
+    renameSync(path, path.replace(/eth0$/, "eth1"));
+    await reports(/max_conf_num/);
+    assertInactive(["10-flannel.conflist"]);
+  });
+
+  test("removes its copy if a sandbox failed after it had joined the network twice", async () => {
+    await startOpen();
+    callGate();
+    for (const name of ["cni-loopback-a-lo", "cbr0-a-eth1"]) writeFileSync(join(dir, "results", name), "{}");
+    rmSync(join(dir, "results/cbr0-a-eth1"));
+    await reports(/max_conf_num/);
+    assertInactive(["10-flannel.conflist"]);
+  });
+
+  test("keeps its copy beside another program's container with two networks", async () => {
+    const path = writeResult("a", FLANNEL, 0, "NERDCTL_CNI_DHCP_HOSTNAME");
+    renameSync(path, path.replace(/eth0$/, "eth1"));
+    await startOpen();
+    assert.deepEqual(active(), gatedFlannel);
+  });
+
+  test("puts the gate behind the plugins of a list that keeps them in a directory", async () => {
+    write("10-flannel.conflist", { cniVersion: "0.3.1", name: "cbr0" });
+    mkdirSync(join(dir, "conf/cbr0"));
+    for (const [i, plugin] of FLANNEL.plugins.entries()) write(`cbr0/${i}.conf`, plugin);
+    await startOpen();
+    assert.deepEqual(active(), { ...gatedFlannel, loadOnlyInlinedPlugins: true });
+  });
+
   test("removes its copy if the runtime gives up a sandbox without calling the gate", async () => {
     await startOpen();
     failSandbox();
@@ -456,7 +488,8 @@ describe("CNI files", { timeout: 120_000 }, () => {
     await controller?.stop();
     callGate();
     await removeCniFiles(config);
-    assert.deepEqual([list("conf"), list("bin")], [["10-flannel.conflist"], ["flannel", "portmap"]]);
+    // CRI-O deletes a pod with the plugins that created it.
+    assert.deepEqual([list("conf"), list("bin")], [["10-flannel.conflist"], ["bulrush-gate", "flannel", "portmap"]]);
     assert.deepEqual(list(""), ["bin", "conf", "image", "results"]);
     assert.deepEqual(await removeCniFiles(config), []);
   });

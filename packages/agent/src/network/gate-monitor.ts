@@ -17,6 +17,8 @@ const MAX_SANDBOXES = 1024;
 const LOOPBACK_RESULT = /^cni-loopback-(.+)-lo$/;
 /** The result of a sandbox's pod network. */
 const POD_RESULT = /-([^-]+)-eth0$/;
+/** The result of a sandbox's second network, which containerd attaches only if `max_conf_num` is not 1. */
+const SECOND_RESULT = /-([^-]+)-eth1$/;
 
 /**
  * The container runtime's use of a CNI configuration since the file was written.
@@ -46,6 +48,7 @@ export class GateMonitor {
   #knownResults = new Set<string>();
   /** Kept in memory, because the runtime removes a result together with its pod. */
   #lastPod: { readonly startedAtMs: number; readonly gated: boolean } | undefined;
+  #sawSecondNetwork = false;
 
   constructor(config: FelixConfig, clock: Clock) {
     this.#config = config;
@@ -72,6 +75,14 @@ export class GateMonitor {
     return called || this.#lastPod?.gated === true ? "used" : "idle";
   }
 
+  /** Returns whether the runtime attaches pods to more than the first configuration. A copy would then count twice. */
+  async loadsSeveralConfigs(): Promise<boolean> {
+    for (const name of await this.#listResults())
+      if (!this.#sawSecondNetwork && SECOND_RESULT.test(name))
+        this.#sawSecondNetwork ||= (await podConfigIn(join(this.#config.CNIResultDir, name))) !== undefined;
+    return this.#sawSecondNetwork;
+  }
+
   /** Notes that the node has rebooted. The kubelet then starts a pod only after it has torn down its old sandbox. */
   async expectTeardowns(): Promise<void> {
     for (const name of await this.#listResults()) {
@@ -88,6 +99,8 @@ export class GateMonitor {
   #watch(): void {
     try {
       this.#watcher ??= watch(this.#config.CNIResultDir, (event, name) => {
+        const secondId = SECOND_RESULT.exec(name ?? "")?.[1];
+        if (this.#sandboxes.has(`cni-loopback-${secondId}-lo`)) this.#sawSecondNetwork = true;
         const id = LOOPBACK_RESULT.exec(name ?? "")?.[1];
         if (name === null || id === undefined) return;
         if (event === "rename") this.#expectTeardown(id, GRACE_MS);

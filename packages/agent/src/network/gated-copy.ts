@@ -75,7 +75,7 @@ export async function placeGate(
   const failure = `Cannot add the ${GATE_PLUGIN} plugin to CNI configuration ${primary.name}`;
   let original: ConfigList;
   try {
-    original = parseConfig(primary);
+    original = primary.list ?? parseConfig(primary);
   } catch (cause) {
     throw new AgentError("AGENT_CNI", `${failure}: ${messageOf(cause)}`, { cause });
   }
@@ -123,7 +123,7 @@ export async function removeGate(confDir: string): Promise<string[]> {
 }
 
 /** Returns whether a configuration runs other configurations, as those of Multus do. */
-export function isDelegating({ list }: ConfigFile): boolean {
+function isDelegating({ list }: ConfigFile): boolean {
   const plugins = list?.plugins.filter(isObject) ?? [];
   return plugins.some((plugin) => "delegates" in plugin || "clusterNetwork" in plugin);
 }
