@@ -31,6 +31,7 @@ import { STARTUP_TABLE, TemporaryRulesRemoval } from "../features/policy/startup
 import { TunnelDiscovery } from "../features/policy/tunnel-discovery.ts";
 import { ForwardingCheck } from "../features/protection/forwarding-check.ts";
 import { BandwidthManager } from "../features/qos/bandwidth-manager.ts";
+import { PodRoutes } from "../features/routes/pod-routes.ts";
 import { RoutesManager } from "../features/routes/routes-manager.ts";
 import { HostSysctls } from "../features/sysctls/host-sysctls.ts";
 import { InterfaceSysctls } from "../features/sysctls/interface-sysctls.ts";
@@ -177,6 +178,7 @@ export function createReconcilers(
     { name: "host-sysctls", reconciler: new HostSysctls(config, role), refresh: "interfaces" },
     ...[...vxlan.values()].map((reconciler) => ({ name: "vxlan", reconciler })),
     { name: "routes", reconciler: routes },
+    { name: "pod-routes", reconciler: config.NetworkingEnabled ? new PodRoutes(host) : {} },
     { name: "flow-recheck", reconciler: recheck, inPartialApply: true },
     { name: "released-addresses", reconciler: released, inPartialApply: true },
     { name: "ipip", reconciler: ipip },
