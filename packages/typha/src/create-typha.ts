@@ -5,7 +5,7 @@ import type { LoadedConfig } from "@bulrush/config";
 import { createSyncers, type DatastoreConfig } from "@bulrush/datastore";
 import { SYNCER_TYPES, type SyncerType } from "@bulrush/proto";
 import { ROUTES } from "@bulrush/proto/admin";
-import { type Auth, type AuthDependencies, createAuth } from "@bulrush/server-runtime";
+import { type Auth, type AuthDependencies, createAuth, serverPortAccess } from "@bulrush/server-runtime";
 import type { DaemonRuntime, HttpServerHandle } from "@bulrush/runtime";
 import { addFleetRoutes, type AdminViews, serveAdminApi } from "./admin/admin-api.ts";
 import { createFleet, type FleetParts } from "./admin/create-fleet.ts";
@@ -114,6 +114,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
       port: config.AdminPort === RANDOM_PORT ? 0 : config.AdminPort,
       tls: syncTlsSettings(config),
       authorizer: auth.authorizer,
+      checkLocalUser: auth.checkLocalUser,
       clock: deps.clock,
       logger: deps.logger,
     });
@@ -332,7 +333,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
 
   const auth = createAuth(config, { audience: "bulrush-typha", setting: "TyphaTokenFile" }, deps);
   const listener: SyncListener = new SyncListener({
-    host: config.ServerHost,
+    ...serverPortAccess(config, auth, logger),
     port: syncPort(config),
     tls: syncTlsSettings(config),
     handshakeTimeoutMs: settings.handshakeTimeoutMs,

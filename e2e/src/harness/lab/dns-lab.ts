@@ -144,7 +144,11 @@ export class DnsLab {
     try {
       dns.write(["*.allowed.test"]);
       if (bundle !== undefined) {
-        const env = { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: dns.lab.directory };
+        const env = {
+          DATASTORE_TYPE: "file",
+          BULRUSH_DATASTORE_DIR: dns.lab.directory,
+          TYPHA_SERVERHOST: FABRIC_ADDRESS,
+        };
         dns.#programs.push(Program.start({ name: "bulrush-typha", bundle, env, logFile: join(WORK_DIR, "typha.log") }));
       }
       dns.lab.start();

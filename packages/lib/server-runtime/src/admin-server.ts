@@ -1,11 +1,11 @@
 import type { ServerResponse } from "node:http";
-import { isIPv4 } from "node:net";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { Clock } from "@bulrush/base";
 import { FairPool, type HttpServerHandle, type Logger, serveHttp } from "@bulrush/runtime";
 import type { UserInfo } from "./access-reviewer.ts";
 import type { AdminAuthorizer } from "./admin-authorizer.ts";
-import { createHttpApp, type HttpApp, httpError, requestListener, takeTurns } from "./http-app.ts";
+import { createHttpApp, type HttpApp, httpError, requestListener, requireLocalUser, takeTurns } from "./http-app.ts";
+import { isLoopback, type LocalUserCheck } from "./local-users.ts";
 
 export interface AdminServerOptions {
   readonly host: string;
@@ -14,6 +14,8 @@ export interface AdminServerOptions {
   readonly tls: Readonly<Record<"keyFile" | "certFile" | "caFile", string>> | undefined;
   /** Checks the bearer token of each request, and sets its `user` decorator. If absent, no token is required. */
   readonly authorizer?: AdminAuthorizer | undefined;
+  /** Restricts the users of a loopback port that requires no token. */
+  readonly checkLocalUser?: LocalUserCheck | undefined;
   /** The routes that need less than the admin permission, by URL pattern. */
   readonly openTo?: Readonly<Record<string, "anyone" | "users">>;
   readonly clock: Clock;
@@ -33,22 +35,23 @@ export function serveAdmin(
   addRoutes: (app: HttpApp) => void,
 ): HttpServerHandle | undefined {
   const { host, port, tls, clock, logger } = options;
-  const isLoopback = host === "localhost" || host === "::1" || (isIPv4(host) && host.startsWith("127."));
-  if (!isLoopback && tls === undefined) {
+  const isLocal = isLoopback(host);
+  if (!isLocal && tls === undefined) {
     logger.error("Admin API disabled: configure TLS or set AdminHost to a loopback address", { host });
     return undefined;
   }
   const app = createHttpApp(logger);
-  if (isLoopback) preventDnsRebinding(app, host);
+  if (isLocal) preventDnsRebinding(app, host);
   app.decorateRequest("user", undefined);
   if (options.authorizer !== undefined) requireToken(app, options.authorizer, options);
+  else if (isLocal) requireLocalUser(app, options.checkLocalUser);
   takeTurns(app);
   addRoutes(app);
   return serveHttp({
     name: "admin",
     host,
     port,
-    tls: isLoopback || tls === undefined ? undefined : { ...tls, clientAuth: "RequireAndVerifyClientCert" },
+    tls: isLocal || tls === undefined ? undefined : { ...tls, clientAuth: "RequireAndVerifyClientCert" },
     maxConnections: MAX_CONNECTIONS,
     handler: requestListener(app),
     clock,

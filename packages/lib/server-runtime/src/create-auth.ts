@@ -2,6 +2,7 @@ import type { Clock } from "@bulrush/base";
 import type { KubeFetch, KubeTransport } from "@bulrush/kube";
 import { AccessReviewer } from "./access-reviewer.ts";
 import { AdminAuthorizer } from "./admin-authorizer.ts";
+import { type LocalUserCheck, localUserCheck } from "./local-users.ts";
 import { identifyNode, type NodeIdentity } from "./node-identity.ts";
 import { TokenReviewer } from "./token-reviewer.ts";
 import { TokenVerifier } from "./token-verifier.ts";
@@ -29,6 +30,8 @@ export interface Auth {
   readonly identifyNode: ((header: string | undefined, address: string) => Promise<NodeIdentity>) | undefined;
   readonly reviewer: AccessReviewer;
   readonly authorizer: AdminAuthorizer | undefined;
+  /** For loopback ports that need neither a token nor a certificate. */
+  readonly checkLocalUser: LocalUserCheck | undefined;
   readonly start: (stopping: AbortSignal) => void;
   readonly close: () => void;
 }
@@ -75,6 +78,7 @@ export function createAuth(
       account === "" ? undefined : (header, address) => identifyNode(authenticators, agents, header, address),
     reviewer,
     authorizer: protectsAdmin ? new AdminAuthorizer({ fetch, verifier, reviewer, clock, namespace }) : undefined,
+    checkLocalUser: mode === "none" ? undefined : localUserCheck(),
     start(stopping: AbortSignal): void {
       if (account !== "") void verifier.run(stopping);
     },

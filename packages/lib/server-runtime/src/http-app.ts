@@ -9,6 +9,7 @@ import fastify, {
 import * as v from "valibot";
 import { type Infer } from "@bulrush/proto/admin";
 import type { Logger } from "@bulrush/runtime";
+import type { LocalUserCheck } from "./local-users.ts";
 
 interface ValibotTypes extends FastifyTypeProvider {
   readonly validator: Infer<this["schema"]>;
@@ -66,6 +67,19 @@ export function takeTurns(app: HttpApp): void {
   };
   app.addHook("preHandler", nextTurn);
   app.addHook("preSerialization", nextTurn);
+}
+
+/** Refuses every request of a connection that fails the check, if there is one. Call before adding routes. */
+export function requireLocalUser(app: HttpApp, check: LocalUserCheck | undefined): void {
+  if (check === undefined) return;
+  app.addHook("onRequest", (request, reply, proceed) => {
+    void check(request.socket).then((refusal) => {
+      // A handler would miss the close event of a client that has left, and never release its resources.
+      if (request.socket.destroyed) return;
+      if (refusal === undefined) proceed();
+      else void reply.code(403).header("connection", "close").send({ error: refusal });
+    });
+  });
 }
 
 /** Lets `app` handle the requests of a server whose port and TLS the caller manages. Add all routes first. */

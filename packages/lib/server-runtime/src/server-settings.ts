@@ -4,8 +4,9 @@ import { existingFile, host, incompleteTls, oneOf, type SettingsTable, text, typ
 export const SERVER_SETTINGS = {
   ServerHost: {
     type: host(),
+    default: "auto",
     critical: true,
-    doc: "Address of `ServerPort` and the webhook. Defaults to all addresses.",
+    doc: "Address of `ServerPort` and the webhook. `auto` is all addresses for a port with TLS, and 127.0.0.1 for one without. Plain TCP on any other address than loopback is open to everyone who can connect.",
   },
   ServerKeyFile: { type: existingFile(), critical: true, doc: "Key of the server certificate." },
   ServerCertFile: { type: existingFile(), critical: true, doc: "Certificate of `ServerPort`." },
@@ -19,7 +20,7 @@ export const SERVER_SETTINGS = {
     type: oneOf(["auto", "kubernetes", "none"]),
     default: "auto",
     critical: true,
-    doc: "`kubernetes` requires a bearer token for the admin API, on loopback too. All but the manager's flow queries need a user who may get `typha-admin.bulrush.io`. `auto` means `kubernetes` with the Kubernetes datastore, or with etcd in a pod.",
+    doc: "`kubernetes` requires a bearer token for the admin API, on loopback too. All but the manager's flow queries need a user who may get `typha-admin.bulrush.io`. `auto` means `kubernetes` with the Kubernetes datastore, or with etcd in a pod. A loopback port that needs neither a token nor a certificate serves only root and the server's own user, unless this is `none`.",
   },
   AdminHost: {
     type: host(),
@@ -40,6 +41,12 @@ export const SERVER_SETTINGS = {
     doc: "File to which SIGUSR1 writes a V8 heap snapshot (`.heapsnapshot`). `<timestamp>` is replaced with the local time. Writing blocks the process, for several seconds in a large cluster.",
   },
 } satisfies SettingsTable;
+
+/** Returns the address on which a port listens, or "" for all addresses. */
+export function listenHost(serverHost: string, hasTls: boolean): string {
+  if (serverHost !== "auto") return serverHost;
+  return hasTls ? "" : "127.0.0.1";
+}
 
 /** Returns an error message for each port whose TLS settings are incomplete. */
 export function serverTlsProblems(config: ValuesOf<typeof SERVER_SETTINGS>): string[] {

@@ -9,6 +9,7 @@ import { readIfExists } from "@bulrush/base/files";
 import { type HttpServerHandle, serveHttp } from "@bulrush/runtime";
 import { FairWorkers, type FairWorkersOptions } from "./fair-workers.ts";
 import { httpError, httpStatusOf } from "./http-app.ts";
+import { listenHost } from "./server-settings.ts";
 
 /** A request whose body has not been read yet. */
 export interface Review {
@@ -138,7 +139,7 @@ export function serveWebhook(options: WebhookOptions): HttpServerHandle {
 
   const server = serveHttp({
     name: "webhook",
-    host: config.ServerHost,
+    host: listenHost(config.ServerHost, true),
     port: Math.max(0, config.WebhookPort),
     tls: { keyFile: config.WebhookKeyFile, certFile: config.WebhookCertFile, caFile: "", clientAuth: "NoClientCert" },
     maxConnections: MAX_CONNECTIONS,

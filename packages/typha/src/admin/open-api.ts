@@ -17,7 +17,7 @@ export async function openApiDocument(): Promise<object> {
         {
           name: "admin",
           description:
-            "Served on AdminPort. Requires mutual TLS unless AdminHost is loopback. In a cluster, also requires a bearer token; see AdminAuthentication.",
+            "Served on AdminPort. Requires mutual TLS unless AdminHost is loopback. In a cluster, also requires a bearer token. Elsewhere, loopback serves only root and the server's user; see AdminAuthentication.",
         },
         {
           name: "manager",

@@ -135,7 +135,7 @@ const ROWS: readonly Row[] = [
   ["ServerPongTimeoutSecs", SECONDS, 60],
   ["ServerHandshakeTimeoutSecs", SECONDS, 10],
   ["ServerWriteTimeoutSecs", SECONDS, 120],
-  ["ServerHost", HOST, ""],
+  ["ServerHost", HOST, "auto"],
   ["ServerPort", PORT, 0],
   ["AgentServiceAccount", TEXT, ""],
   ["ManagerServiceAccount", TEXT, "bulrush-manager"],

@@ -17,8 +17,10 @@ import {
   createHttpApp,
   type HttpApp,
   httpError,
+  type LocalUserCheck,
   type NodeIdentity,
   requestListener,
+  requireLocalUser,
   takeTurns,
 } from "@bulrush/server-runtime";
 import type { Logger } from "@bulrush/runtime";
@@ -57,6 +59,8 @@ export interface SyncEndpointOptions {
    * rejects. This option is undefined if node authentication is disabled.
    */
   readonly identifyNode?: ((authorization: string | undefined, address: string) => Promise<NodeIdentity>) | undefined;
+  /** Restricts the users of a loopback port without TLS. */
+  readonly checkLocalUser?: LocalUserCheck | undefined;
   /** Returns the value of `POD_REVISION_HEADER`, or undefined if replicas do not share revisions. */
   readonly podRevision?: () => bigint | undefined;
   /** Handles `/v1/load`. Undefined if rebalancing is disabled. */
@@ -160,11 +164,15 @@ export class SyncEndpoint {
           onUpgraded(result.transport, refusal === undefined ? undefined : { code, reason: refusal });
         }
       };
-      const { identifyNode, clock } = options;
-      if (peer.refusal !== undefined || identifyNode === undefined) return finish({ refusal: peer.refusal });
-      const identify = (): Promise<NodeIdentity> =>
-        identifyNode(request.headers.authorization, request.socket.remoteAddress ?? "");
-      void awaitIdentity(identify, socket, clock).then(finish);
+      const { checkLocalUser, identifyNode, clock } = options;
+      const authenticate = (refusal: string | undefined): void => {
+        if (refusal !== undefined || identifyNode === undefined) return finish({ refusal });
+        const identify = (): Promise<NodeIdentity> =>
+          identifyNode(request.headers.authorization, request.socket.remoteAddress ?? "");
+        void awaitIdentity(identify, socket, clock).then(finish);
+      };
+      if (checkLocalUser === undefined) authenticate(peer.refusal);
+      else void checkLocalUser(request.socket).then(authenticate);
     });
   }
 
@@ -241,6 +249,7 @@ export class SyncEndpoint {
   #createRoutes(): RequestListener {
     const { load, peerViews, addManagerRoutes, identifyNode, logger } = this.#options;
     const app = createHttpApp(logger);
+    requireLocalUser(app, this.#options.checkLocalUser);
     takeTurns(app);
     app.route({
       ...ROUTES.load,

@@ -38,6 +38,7 @@ export function serveApi(context: Context, sources: ApiSources): HttpServerHandl
     port: Math.max(0, config.AdminPort),
     tls: keyFile === "" ? undefined : { keyFile, certFile, caFile },
     authorizer: auth.authorizer,
+    checkLocalUser: auth.checkLocalUser,
     // The console's files hold no cluster data, and include the sign-in form. The other two authorize each namespace.
     openTo: { "/": "anyone", "/*": "anyone", [ROUTES.flows.url]: "users", [ROUTES.isolation.url]: "users" } as const,
     clock,

@@ -45,7 +45,7 @@ async function serve(t: TestContext, store: (upload: Upload) => Promise<void>) {
   const tls = { CAFile: caFile, ServerCertFile: certFile, ServerKeyFile: keyFile, ClientCN: "agent" };
   const config = { ...loadManagerConfig({ env: {} }).values, ...tls, ServerHost: "127.0.0.1", ServerPort: -1 };
   const identifyNode = (node?: string) => Promise.resolve(node ? { node } : { refusal: "No token" });
-  const context = { config, auth: { identifyNode }, clock, logger: silentLogger };
+  const context = { config, auth: { identifyNode, checkLocalUser: undefined }, clock, logger: silentLogger };
   const receipt = { staleRepeats: [], tickets: [] };
   const server = serveUploads(context, { store: (upload) => store(upload).then(() => receipt) }, () => {});
   t.after(() => server.close());

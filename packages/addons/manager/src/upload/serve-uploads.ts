@@ -4,7 +4,15 @@ import type { FastifyRequest } from "fastify";
 import { putRecent, sleep } from "@bulrush/base";
 import { checkIdentity, identityOf } from "@bulrush/proto";
 import type { FlowUpload, UploadReceipt } from "@bulrush/proto/flows";
-import { type Auth, createHttpApp, type HttpApp, httpError, requestListener } from "@bulrush/server-runtime";
+import {
+  type Auth,
+  createHttpApp,
+  type HttpApp,
+  httpError,
+  requestListener,
+  requireLocalUser,
+  serverPortAccess,
+} from "@bulrush/server-runtime";
 import { type HttpServerHandle, serveHttp } from "@bulrush/runtime";
 import type { Context } from "../context.ts";
 import { OVERDUE_MS } from "../record/read/running-time.ts";
@@ -34,11 +42,13 @@ interface Arrival {
   done?: Promise<UploadReceipt>;
 }
 
+type UploadAuth = Pick<Auth, "identifyNode" | "checkLocalUser">;
+
 const UPLOAD_PATH = "/v2/flows";
 
 /** Serves the uploads, and the routes that `addRoutes` adds, which need no client certificate. */
 export function serveUploads(
-  { config, auth, clock, logger }: Pick<Context, "config" | "clock" | "logger"> & { auth: Pick<Auth, "identifyNode"> },
+  { config, auth, clock, logger }: Pick<Context, "config" | "clock" | "logger"> & { auth: UploadAuth },
   record: Pick<RecordWriter, "store">,
   addRoutes: (app: HttpApp) => void,
 ): HttpServerHandle {
@@ -76,7 +86,9 @@ export function serveUploads(
       .then((receipt) => ({ ...receipt, clockOffsetMs }));
   }
 
+  const { host, checkLocalUser } = serverPortAccess(config, auth, logger);
   const app = createHttpApp(logger);
+  requireLocalUser(app, checkLocalUser);
   addRoutes(app);
   void app.register(async (scope) => {
     scope.addContentTypeParser("application/json", { parseAs: "string" }, (_request, body, done) => done(null, body));
@@ -126,7 +138,7 @@ export function serveUploads(
   });
   return serveHttp({
     name: "uploads",
-    host: config.ServerHost,
+    host,
     port: Math.max(0, config.ServerPort),
     tls: keyFile === "" ? undefined : { keyFile, certFile, caFile, clientAuth: "VerifyClientCertIfGiven" },
     maxConnections: MAX_CONNECTIONS,
