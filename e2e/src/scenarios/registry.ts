@@ -35,6 +35,7 @@ import type { Scenario } from "./scenario.ts";
 import { sharedClusters } from "./shared-clusters.ts";
 import { soak } from "./soak/scenario.ts";
 import { tunnelAddress } from "./tunnel-address.ts";
+import { hostUpgrade } from "./host-upgrade.ts";
 import { typhaHosts } from "./typha-hosts.ts";
 import { versionSkew } from "./version-skew.ts";
 
@@ -47,6 +48,7 @@ export const SCENARIOS: readonly Scenario[] = [
   robustness,
   bareHost,
   typhaHosts,
+  hostUpgrade,
   domainNames,
   liveConfig,
   revocation,

@@ -54,7 +54,10 @@ class Hosts {
     mkdirSync(ETC, { recursive: true });
     for (const [name, address] of Object.entries(ADDRESSES))
       this.#network.addHost({ name, addresses: [must(parseAddress(address), address)] });
-    for (const host of AGENTS) for (const port of PORTS) this.#prober.serve(this.#namespace(host), "TCP", port);
+    for (const host of AGENTS) {
+      this.#network.disableForwarding(host);
+      for (const port of PORTS) this.#prober.serve(this.#namespace(host), "TCP", port);
+    }
     const hostsFile = join(WORK_DIR, "hosts");
     writeFileSync(hostsFile, readFileSync("/etc/hosts"));
     for (const replica of REPLICAS) appendFileSync(hostsFile, `${ADDRESSES[replica]} ${TYPHA_NAME}\n`);

@@ -44,3 +44,4 @@ export { freeNode, isAddedTaint, isStartupTaint, removeStartupTaint } from "./dr
 export { openPodAddressWriter, type PodAddressWriter } from "./drivers/kubernetes/pod-address-writer.ts";
 export { FELIX_SYNCER_KINDS } from "./syncer/syncer-kinds.ts";
 export { adoptNets, type Managed, ownsAtomicNets } from "./drivers/kubernetes/writer/field-owners.ts";
+export { etcdPorts } from "./drivers/etcd/etcd-config.ts";

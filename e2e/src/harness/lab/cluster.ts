@@ -159,6 +159,8 @@ export class LabCluster {
       logFile: join(this.#options.workDir, `agent-${host}.log`),
       env: {
         FELIX_FELIXHOSTNAME: host,
+        // The hosts stand for nodes, whatever the datastore.
+        FELIX_STANDALONE: "false",
         FELIX_TYPHAADDR: `${FABRIC_ADDRESS}:${SYNC_PORT}`,
         ...agentTlsEnv(this.tls.client),
         FELIX_HEALTHENABLED: "true",

@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { writeFileSync } from "node:fs";
+import { must } from "@bulrush/base";
 import { type Address, cidrOf, formatAddress, formatCidr } from "@bulrush/ip";
 import { openRouteConnection, type RouteConnection, type RouteOperation } from "@bulrush/netlink";
 import { isInsideKernelTests } from "@bulrush/testkit";
@@ -105,6 +106,14 @@ export class LabNetwork {
 
   pod(name: string): LabPod | undefined {
     return this.#pods.get(name);
+  }
+
+  /** Turns a host from a router for pods into a plain host. */
+  disableForwarding(name: string): void {
+    must(this.#hosts.get(name), name).namespace.run(() => {
+      sysctl("ipv4/ip_forward", "0");
+      sysctl("ipv6/conf/all/forwarding", "0");
+    });
   }
 
   #device(routes: RouteConnection, name: string): number {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { get, type IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
@@ -84,9 +84,7 @@ export class StandaloneAgentLab {
 
   /** Turns the first host from a router for pods into a plain host. */
   disableForwarding(): void {
-    must(this.network.host(this.#host), this.#host).namespace.run(() => {
-      for (const path of ["ipv4/ip_forward", "ipv6/conf/all/forwarding"]) writeFileSync(`/proc/sys/net/${path}`, "0");
-    });
+    this.network.disableForwarding(this.#host);
   }
 
   /** Starts an agent on `host`, which defaults to the first host. */

@@ -1,8 +1,11 @@
 /** The how-to guides about writing and rolling out policy. */
 import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { waitFor } from "@bulrush/testkit";
 import { parseAllDocuments } from "yaml";
 import { policyApiDirectory } from "../../harness/kube/policy-api.ts";
+import { REPOSITORY } from "../../harness/paths.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { waitForRollout } from "../../harness/real-cluster/install.ts";
 import { API_ADDRESS, holdConnection, ISOLATE_WEB, webPolicy } from "./fixture.ts";
@@ -115,4 +118,38 @@ export async function revokeConnections(reader: Reader): Promise<void> {
   assert.match(await reader.followGuide("find-terminations"), /"flows":[1-9]/);
   assert.match(await reader.followGuide("disable-revocation"), /STATUS: deployed/);
   await waitForRollout(reader.cluster);
+}
+
+/** The page has manifests and inline commands instead of blocks. */
+export async function protectNodes(reader: Reader): Promise<void> {
+  const { cluster } = reader;
+  const page = readFileSync(join(REPOSITORY, "docs/how-to/protect-nodes.md"), "utf8");
+  const [controllers = "", workers = ""] = page.matchAll(/```yaml\n([^]*?) *```/g).map(([, text]) => text);
+  writeFileSync(join(reader.directory, "controllers.yaml"), controllers);
+  writeFileSync(join(reader.directory, "workers.yaml"), workers.replace("192.0.2.0/24", "192.168.77.1/32"));
+  const pods = [
+    "--namespace=kube-system",
+    "--selector=app.kubernetes.io/name=bulrush",
+    "--field-selector=status.phase=Running",
+  ];
+  const readiness = "{range .items[*]}{.metadata.name} {.status.conditions[?(@.type=='Ready')]} {..restartCount}{end}";
+  const before = await cluster.kubectl("get", "pods", ...pods, `--output=jsonpath=${readiness}`);
+  await reader.shell(`kubectl label nodes --all node-restriction.kubernetes.io/role=worker
+    bulrushctl diff --live -f controllers.yaml
+    bulrushctl apply -f controllers.yaml
+    bulrushctl apply -f workers.yaml --confirm-within 5m
+    bulrushctl wait -f workers.yaml
+    bulrushctl confirm`);
+  const { addresses } = cluster.node("node-1");
+  const explain = `bulrushctl explain --live --from 203.0.113.7 --to ${addresses[0]} --port 10250`;
+  assert.match(await reader.shell(explain), /^deny[^]*node-1-auto-hep/);
+  const probe = `timeout 2 bash -c ': </dev/tcp/${addresses[0]}/10250' && echo open || echo closed`;
+  assert.equal(await cluster.node("node-2").sandbox.shell(probe), "closed");
+
+  // A pod turns unready after three failed probes, so let each kubelet make more than that.
+  const endMs = Date.now() + 45_000;
+  await waitFor("the kubelets' probes", () => Date.now() >= endMs, CLUSTER_WAIT);
+  await reader.shell("helm test bulrush --namespace kube-system; bulrushctl status");
+  assert.equal(await cluster.kubectl("get", "pods", ...pods, `--output=jsonpath=${readiness}`), before);
+  await reader.shell("kubectl delete -f workers.yaml -f controllers.yaml");
 }

@@ -31,6 +31,7 @@ import {
   domainNames,
   nodePeers,
   policyStatus,
+  protectNodes,
   revokeConnections,
 } from "./policy-pages.ts";
 import { Reader } from "./reader.ts";
@@ -44,6 +45,7 @@ const PAGES: Readonly<Record<string, (reader: Reader) => Promise<void>>> = {
   "confirm-changes": confirmChanges,
   "cluster-network-policy": clusterNetworkPolicy,
   "node-peers": nodePeers,
+  "protect-nodes": protectNodes,
   "domain-names": domainNames,
   troubleshooting,
   "migrate-from-calico": migrateFromCalico,

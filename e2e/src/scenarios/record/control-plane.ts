@@ -65,6 +65,7 @@ export class RecordControlPlane {
   async agentEnv(node: string): Promise<Env> {
     return {
       ...agentTlsEnv(this.tls.client),
+      DATASTORE_TYPE: "kubernetes",
       FELIX_FELIXHOSTNAME: node,
       FELIX_TYPHAADDR: `${FABRIC_ADDRESS}:${SYNC_PORT}`,
       FELIX_TYPHATOKENFILE: await this.#issueToken("bulrush-agent", "bulrush-typha", node),

@@ -212,6 +212,43 @@ labTests(import.meta.filename, () => {
     await expectProblem("UnmatchedHostEndpoint", /web-1-second is not enforced.*web-1-eth0 also has interface eth0/);
   });
 
+  test("an endpoint on a bridge port is reported until it names the bridge", async (t) => {
+    t.after(() => shell("ip link delete br0; ip address add 192.0.2.1/24 dev eth0; ip -n outside neighbor flush all"));
+    await enforce(GUIDE);
+    shell(`ip link add br0 up type bridge; ip address flush dev eth0 scope global; ip link set eth0 master br0
+      ip address add 192.0.2.1/24 dev br0; ip -n outside neighbor flush all`);
+    await expectOpen(PORTS);
+    await expectProblem("UnmatchedHostEndpoint", /eth0 is a port of br0.*interfaceName to br0/s);
+    assert.match((await ctl("status")).out, /web-1-eth0 on eth0 \(not enforced\)/);
+    assert.match((await ctl("explain --from 192.0.2.2 --to node:web-1 --port 3306")).out, /^unprotected/);
+    writeFileSync(FILE, GUIDE.replace("interfaceName: eth0", "interfaceName: ens3"));
+    await expectProblem("UnmatchedHostEndpoint", /this host's interfaces: br0, eth1, "/);
+    await enforce(GUIDE.replace("interfaceName: eth0", "interfaceName: br0"));
+    await expectOpen([80, 443, 2222]);
+  });
+
+  test("an endpoint is reported if another interface has its address, unless that is loopback", async (t) => {
+    t.after(() => shell("ip address add 192.0.2.1/24 dev eth0; ip address delete 192.0.2.1/32 dev lo"));
+    await enforce(GUIDE);
+    shell("ip address flush dev eth0 scope global; ip address add 192.0.2.1/32 dev eth1");
+    await expectProblem("UnmatchedHostEndpoint", /eth0 has no address, and eth1 has the expected one/);
+    // As on a host with unnumbered BGP.
+    shell("ip address delete 192.0.2.1/32 dev eth1; ip address add 192.0.2.1/32 dev lo");
+    await expectApplied();
+  });
+
+  test("an endpoint with an alternative name protects its interface", async () => {
+    shell("ip link property add dev eth0 altname enp0s3");
+    await enforce(
+      ORDINARY.replace("interfaceName: eth0", "interfaceName: enp0s3")
+        .replace(/ *expectedIPs: .*/, "")
+        .replaceAll("selector: role == 'web', ", ""),
+    );
+    await expectOpen([80, 443, 2222]);
+    assert.match((await ctl("status")).out, /web-1-eth0 on eth0 \(up\)\nNo policy on: eth1$/m);
+    assert.match((await ctl("explain --from 192.0.2.2 --to 192.0.2.1 --port 3306")).out, /^deny/);
+  });
+
   test("a file that has never been valid is reported as the likely cause of an open host", async () => {
     writeFileSync(`${DIRECTORY}/new.yaml`, GUIDE.replace("name: web-1-eth0,", "$& {"));
     rmSync(FILE);

@@ -26,6 +26,7 @@ const WAIT = { timeoutMs: 10 * 60_000, intervalMs: 500 };
 const UNIT = "bulrush-agent.service";
 const MANAGER = "bulrush-manager.service";
 const TYPHA = "bulrush-typha.service";
+const AS_NOBODY = "setpriv --reuid 65534 --regid 65534 --clear-groups";
 const POLICY = "/etc/bulrush/policy/host.yaml";
 
 /** These units start before udev creates the interface. Only the shutdown stops them. */
@@ -183,6 +184,7 @@ kernelTests(import.meta.filename, () => {
       await guest.shell(`chmod 600 ${POLICY}; systemctl restart ${MANAGER}`);
       await waitUntil(`bulrushctl flows | grep -w ${PORTS.denied}`);
       assert.match(await guest.shell("curl -fsS localhost:9087/"), /<html/);
+      assert.match(await guest.shell(`${AS_NOBODY} curl -sS localhost:9087/api/v1/snapshot/felix`), /not user 65534/);
       assert.notEqual(await guest.shell(`stat -c %u /proc/${await show("MainPID", MANAGER)}/`), "0");
       // The guest has no ss. The kernel prints ports in hexadecimal, 127.0.0.1 as 0100007F and LISTEN as 0A.
       const table = await guest.shell("cat /proc/net/tcp /proc/net/tcp6");
@@ -204,6 +206,9 @@ kernelTests(import.meta.filename, () => {
       assert.deepEqual((await guest.shell("cat /proc/net/tcp /proc/net/tcp6")).match(/\w+(?=:1561 \S+ 0A )/g), [
         "0100007F",
       ]);
+      const watch = "bulrushctl debug watch --syncer felix --once --timeout 60";
+      assert.match(await guest.shell(watch), /uplink/);
+      assert.match(await guest.shell(`! ${AS_NOBODY} ${watch} 2>&1`), /not user 65534/);
       await guest.shell(`bulrushctl status --socket /var/run/calico/bulrush-agent.sock; systemctl stop ${TYPHA}`);
 
       await runGuide("typha-certificates");
@@ -298,6 +303,20 @@ kernelTests(import.meta.filename, () => {
         ["disabled", "inactive"],
       );
       assert.match(await guest.shell(`cat /proc/${await show("MainPID")}/environ`), /FELIX_LOGPREFIX=edited/);
+    });
+
+    it("keeps a node's failsafe ports through an upgrade only while the host serves one of them", async () => {
+      const reinstall = `apt-get install --reinstall -y /tmp/bulrush-agent_${NEW}_amd64.deb >/dev/null 2>&1
+        grep -c ^FELIX_FAILSAFE /etc/bulrush/agent.env || true`;
+      // Standalone=false leaves the boot guard of a 0.3.0 agent on Typha.
+      const actAsEarlier = `echo FELIX_STANDALONE=false >>/etc/bulrush/agent.env; systemctl restart ${UNIT}
+        bulrushctl wait; sed -i /STANDALONE/d /etc/bulrush/agent.env`;
+      await guest.shell(actAsEarlier);
+      assert.equal(await guest.shell(reinstall), "0");
+      await guest.shell(`${actAsEarlier}; systemd-run --socket-property=ListenStream=2379 --unit=member /bin/true`);
+      assert.equal(await guest.shell(reinstall), "2");
+      assert.match(await guest.shell("bulrushctl status --wait"), /NodeFailsafePorts[^]*Failsafe in: .*tcp:2379/);
+      await guest.shell("systemctl stop member.socket");
     });
 
     it("removes its rules and state when it is uninstalled, and keeps the policy", async () => {

@@ -48,8 +48,9 @@ interface SavedSettings {
 export function readLocalSettings({ env, configFile = DEFAULT_CONFIG_FILE }: ProcessOptions): LocalSettings {
   const read = { ...readLocalSources(env, configFile), defaults: { FelixHostname: hostname().toLowerCase() } };
   const local = withShadowSettings(read);
-  const { values } = loadFelixConfig(local);
-  const defaults = { ...local.defaults, ...standaloneDefaults(values, env) };
+  const withoutDefaults = loadFelixConfig(local);
+  const { values } = withoutDefaults;
+  const defaults = { ...local.defaults, ...standaloneDefaults(withoutDefaults, env) };
   const sources = { ...local, defaults, lastGood: readLastGood(values) };
   const loaded = loadFelixConfig(sources);
   const { StateDir } = local === read ? values : loadFelixConfig(read).values;

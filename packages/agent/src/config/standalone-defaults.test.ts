@@ -24,19 +24,48 @@ test("sshPorts() reads Port and ListenAddress, also from included files", () => 
   assert.deepEqual(sshPorts(join(directory, "missing")), []);
 });
 
-test("the control plane's ports are failsafe by default, except on a standalone host", () => {
-  const hasEtcdPort = (env: Record<string, string>): boolean[] => {
-    const { values } = readLocalSettings({
-      env: { FELIX_STATEDIR: "none", ...env },
-      configFile: "/nonexistent",
-    }).loaded;
-    const lists = [values.FailsafeInboundHostPorts, values.FailsafeOutboundHostPorts];
-    return lists.map((list) => list.some(({ port }) => port === 2379));
-  };
-  const directory = { BULRUSH_DATASTORE_DIR: "/policy" };
-  assert.deepEqual(hasEtcdPort(directory), [false, false]);
-  assert.deepEqual(hasEtcdPort({ ...directory, FELIX_FAILSAFEINBOUNDHOSTPORTS: "tcp:2379" }), [true, false]);
-  assert.deepEqual(hasEtcdPort({ ...directory, FELIX_TYPHAADDR: "typha:5473" }), [true, true]);
-  assert.deepEqual(hasEtcdPort({ ETCD_ENDPOINTS: "http://etcd:2379" }), [true, true]);
-  assert.deepEqual(hasEtcdPort({}), [true, true]);
+const DIRECTORY = { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: "/policy" };
+const ETCD = { ETCD_ENDPOINTS: "https://a:2379,https://b:12379" };
+const TYPHA = { FELIX_TYPHAADDR: "a:5473,b:15473" };
+const POD = { KUBERNETES_SERVICE_HOST: "10.96.0.1", KUBERNETES_SERVICE_PORT: "443" };
+const settingsOf = (env: Record<string, string>) =>
+  readLocalSettings({ env: { FELIX_STATEDIR: "none", ...env }, configFile: "/nonexistent" }).loaded.values;
+const tcpPorts = (list: readonly { protocol: string; port: number }[]) =>
+  list.filter(({ protocol }) => protocol.toLowerCase() === "tcp").map(({ port }) => port);
+
+for (const [title, env, outbound] of [
+  ["a directory", DIRECTORY, []],
+  ["a directory, with a remote manager", { ...DIRECTORY, FELIX_MANAGERADDR: "m:5474" }, []],
+  ["etcd", ETCD, [2379, 12379]],
+  ["etcd at its default address", { FELIX_DATASTORETYPE: "etcdv3" }, [2379]],
+  ["etcd, with a remote manager", { ...ETCD, FELIX_MANAGERADDR: "[fd00::1]:6000" }, [2379, 12379, 6000]],
+  ["Typha, with the package's settings", { ...DIRECTORY, ...TYPHA }, [5473, 15473, 5474]],
+  ["Typha, without a datastore", TYPHA, [5473, 15473, 5474]],
+  ["Kubernetes, if the setting says so", { ...POD, FELIX_STANDALONE: "true" }, []],
+] as const)
+  test(`a host on ${title} has only SSH and its servers as failsafe TCP ports`, () => {
+    const settings = settingsOf(env);
+    assert.equal(settings.Standalone, true);
+    assert.deepEqual(tcpPorts(settings.FailsafeInboundHostPorts), [...new Set([22, ...sshPorts()])]);
+    assert.deepEqual(tcpPorts(settings.FailsafeOutboundHostPorts), outbound);
+  });
+
+for (const [title, env] of [
+  ["no setting", {}],
+  ["Typha and the Kubernetes datastore", { ...TYPHA, DATASTORE_TYPE: "kubernetes" }],
+  ["Typha and a kubeconfig", { ...TYPHA, KUBECONFIG: "/kubeconfig" }],
+  ["Typha, in a pod", { ...TYPHA, ...POD }],
+  ["Typha's Service", { ...ETCD, FELIX_TYPHAK8SSERVICENAME: "typha" }],
+  ["etcd, in a pod", { ...ETCD, ...POD }],
+  ["etcd and Standalone=false", { ...ETCD, FELIX_STANDALONE: "false" }],
+] as const)
+  test(`an agent with ${title} has a node's failsafe ports`, () => {
+    const { FailsafeInboundHostPorts, FailsafeOutboundHostPorts, Standalone } = settingsOf(env);
+    assert.equal(Standalone, false);
+    for (const list of [FailsafeInboundHostPorts, FailsafeOutboundHostPorts]) assert.ok(tcpPorts(list).includes(6443));
+  });
+
+test("a host's own list replaces the default", () => {
+  const settings = settingsOf({ ...DIRECTORY, FELIX_FAILSAFEINBOUNDHOSTPORTS: "tcp:2379" });
+  assert.deepEqual(tcpPorts(settings.FailsafeInboundHostPorts), [2379]);
 });

@@ -1,33 +1,62 @@
+/** Tells a host outside Kubernetes from a node, wherever its policy comes from, and gives it its own defaults. */
 import { globSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { readOrEmpty } from "@bulrush/base/files";
-import { type FelixConfig, isStandalone, STANDALONE_FAILSAFE_PORTS } from "@bulrush/config";
+import { type FelixConfig, type LoadedConfig, STANDALONE_FAILSAFE_PORTS } from "@bulrush/config";
+import { type DatastoreConfig, etcdPorts } from "@bulrush/datastore";
+import { parseServerAddresses } from "@bulrush/sync-client";
+import { UPLOAD_PORT } from "../flows/manager-client.ts";
 import { datastoreOf } from "../source/datastore-writer.ts";
+
+type Env = Readonly<Record<string, string | undefined>>;
 
 const SSHD_CONFIG = "/etc/ssh/sshd_config";
 /** Number of sshd configuration files that are read. Further included files are ignored. */
 const MAX_SSHD_FILES = 100;
+/** The variables that show a cluster if the datastore is Kubernetes only by default. */
+const CLUSTER_VARIABLES = /^(CALICO_)?(DATASTORE_TYPE|KUBECONFIG|K8S_API_ENDPOINT)$|^BULRUSH_DATASTORE_CONFIG$/;
 
-/** Returns the defaults that differ on a standalone host, by setting name. Returns none for any other host. */
-export function standaloneDefaults(
-  local: FelixConfig,
-  env: Readonly<Record<string, string | undefined>>,
-): Record<string, string> {
+/** Returns the defaults that differ on a standalone host, by setting name. Returns none for a Kubernetes node. */
+export function standaloneDefaults({ origins, values }: LoadedConfig<FelixConfig>, env: Env): Record<string, string> {
   try {
-    if (!isStandalone({ ...local, DatastoreType: datastoreOf(local, env).type })) return {};
+    const datastore = datastoreOf(values, env);
+    const isStandalone = origins.has("Standalone") ? values.Standalone : !isKubernetesNode(values, datastore, env);
+    if (!isStandalone) return {};
+    return {
+      Standalone: "true",
+      ...(datastore.type !== "kubernetes" && { DatastoreType: datastore.type }),
+      FailsafeInboundHostPorts: withTcpPorts(STANDALONE_FAILSAFE_PORTS.inbound, sshPorts()),
+      FailsafeOutboundHostPorts: withTcpPorts(STANDALONE_FAILSAFE_PORTS.outbound, serverPorts(values, datastore)),
+    };
   } catch {
-    // The agent reports an invalid datastore configuration when it chooses its source.
+    // The agent reports an invalid datastore or address when it chooses its source.
     return {};
   }
-  const inbound = new Set([
-    ...STANDALONE_FAILSAFE_PORTS.inbound.split(","),
-    ...sshPorts().map((port) => `tcp:${port}`),
-  ]);
-  return {
-    DatastoreType: "file",
-    FailsafeInboundHostPorts: [...inbound].join(),
-    FailsafeOutboundHostPorts: STANDALONE_FAILSAFE_PORTS.outbound,
-  };
+}
+
+function isKubernetesNode(config: FelixConfig, datastore: DatastoreConfig, env: Env): boolean {
+  if (config.TyphaK8sServiceName !== "") return true;
+  if (datastore.type === "file") return false;
+  if (env["KUBERNETES_SERVICE_HOST"]) return true;
+  if (datastore.type === "etcdv3") return false;
+  // Kubernetes is the default datastore, so beside Typha it takes a setting to show that there is a cluster.
+  const isNamed = Object.entries(env).some(([name, value]) => CLUSTER_VARIABLES.test(name) && Boolean(value));
+  return isNamed || config.DatastoreType !== "" || config.TyphaAddr === "";
+}
+
+/** Returns the ports of the fleet's servers. A policy that closed them could not be corrected, nor its denials seen. */
+function serverPorts({ ManagerAddr, TyphaAddr }: FelixConfig, datastore: DatastoreConfig): number[] {
+  const portsOf = (addresses: string): number[] =>
+    addresses === "" ? [] : parseServerAddresses(addresses).map(({ port }) => port);
+  const source = [...portsOf(TyphaAddr), ...(datastore.type === "etcdv3" ? etcdPorts(datastore) : [])];
+  if (source.length === 0) return [];
+  const isManagerBesideTypha = ManagerAddr === "" && TyphaAddr !== "";
+  return [...source, ...(isManagerBesideTypha ? [UPLOAD_PORT] : portsOf(ManagerAddr))];
+}
+
+function withTcpPorts(list: string, ports: readonly number[]): string {
+  const entries = new Set([...list.split(","), ...ports.map((port) => `tcp:${port}`)]);
+  return [...entries].join();
 }
 
 /** Returns the ports of the Port and ListenAddress lines in an sshd_config(5) file and the files that it includes. */

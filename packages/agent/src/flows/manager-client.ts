@@ -19,7 +19,7 @@ import {
 import { kubernetesOf } from "../source/datastore-writer.ts";
 import type { SourceOptions } from "../source/source.ts";
 
-const UPLOAD_PORT = 5474;
+export const UPLOAD_PORT = 5474;
 const UPLOAD_PATH = "/v2/flows";
 /** Name of the upload port in the manager's Service. */
 const PORT_NAME = "uploads";

@@ -122,7 +122,10 @@ export class LiveDataplane implements DataplaneHandle {
   ): HostExplanation {
     const settings = must(this.#settings, "the settings of a started dataplane");
     const report = this.#statuses.summary();
-    return explainOnHost(text, { state: this.#state, settings, report, lookups, rejected, pending, resolutions });
+    const primaryNameOf = (id: string): string | undefined =>
+      this.#statuses.endpointStatus(`host/${id}`)?.discoveredInterface;
+    const state = this.#state;
+    return explainOnHost(text, { state, settings, report, primaryNameOf, lookups, rejected, pending, resolutions });
   }
 
   resolutions(): Promise<readonly Resolution[]> {

@@ -38,12 +38,13 @@ export function endpointReports(
   }
   for (const [id, endpoint] of state.hostEndpoints) {
     const { expected_ipv4_addrs, expected_ipv6_addrs, name, profile_ids } = endpoint;
+    const reported = statuses(`host/${id}`);
     reports.push({
       kind: "host",
       name: id,
-      interfaceName: name,
+      interfaceName: reported?.discoveredInterface ?? name,
       addresses: [...expected_ipv4_addrs, ...expected_ipv6_addrs],
-      ...statusOf(statuses(`host/${id}`)?.status),
+      ...statusOf(reported?.status),
       tiers: [
         ...endpoint.untracked_tiers.map((tier) => tierReport(tier, "untracked")),
         ...endpoint.pre_dnat_tiers.map((tier) => tierReport(tier, "pre-dnat")),

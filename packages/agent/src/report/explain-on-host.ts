@@ -1,5 +1,5 @@
 /** Answers `bulrushctl explain` from one host's desired state, with what the agent knows to be in the way of it. */
-import { DataplaneState, policyIdText, type Rejection } from "@bulrush/calc";
+import { DataplaneState, policyIdText } from "@bulrush/calc";
 import { type DataplaneConfig, fallbackRules, type HostReport, type Resolution } from "@bulrush/dataplane";
 import { parseAddress } from "@bulrush/ip";
 import { parseKey, type Update } from "@bulrush/model";
@@ -32,6 +32,8 @@ export interface ExplainedHost {
   readonly state: DataplaneState;
   readonly settings: DataplaneConfig;
   readonly report: Omit<HostReport, "endpoints">;
+  /** Returns the primary name of a host endpoint's interface, if the endpoint has an alternative one. */
+  readonly primaryNameOf: (id: string) => string | undefined;
   /** Supplies selectors and labels. */
   readonly lookups: Partial<CalcDriver["lookups"]>;
   /** The local pods without an address. */
@@ -45,7 +47,7 @@ export interface ExplainedHost {
 export function explainOnHost(text: FlowText, host: ExplainedHost): HostExplanation {
   const { settings, lookups, pending, resolutions, rejected } = host;
   const { phase, reason, problems, notices = [] } = host.report;
-  const state = enforcedState(host.state, settings, rejected.byDataplane);
+  const state = enforcedState(host);
   const ends = knownEnds(state, pending);
   // The agent knows the backends of a Service only as far as a domain name rule needs them.
   const targets: FlowTargets = isAllowedByName(text, resolutions)
@@ -67,7 +69,7 @@ export function explainOnHost(text: FlowText, host: ExplainedHost): HostExplanat
       explainFlow(state, flow, { ...details, isResolved }),
     );
     const verdict = withRejections(explained, state, parsed.flow, rejected.list(), lookups);
-    const hosts = settings.standalone ? (verdict.hosts ?? []) : undefined;
+    const hosts = settings.Standalone ? (verdict.hosts ?? []) : undefined;
     if (hosts?.length === 0 && !verdict.ingress && !verdict.egress && unprotected.length === 0)
       return {
         problem: `Neither ${String(text.from)} nor ${String(text.to)} is an address of an interface that has a HostEndpoint. Use node:${settings.FelixHostname} for this host and its published ports`,
@@ -104,17 +106,17 @@ export function explainOnHost(text: FlowText, host: ExplainedHost): HostExplanat
  * Its host endpoint IDs have the form `node/name`, as flows and the graph of all hosts have them. A standalone host has
  * no Node that lists its addresses, so its endpoints also get those of their interfaces.
  */
-function enforcedState(
-  state: DataplaneState,
-  { FelixHostname, standalone }: DataplaneConfig,
-  rejections: readonly Rejection[],
-): DataplaneState {
+function enforcedState(host: ExplainedHost): DataplaneState {
+  const { primaryNameOf, state } = host;
+  const { FelixHostname, Standalone } = host.settings;
+  const rejections = host.rejected.byDataplane;
   if (state.hostEndpoints.size === 0 && rejections.length === 0) return state;
   const rejected = new Set(rejections.map(policyIdText));
   const copy = new DataplaneState();
-  const interfaces = standalone ? [...externalAddresses()] : [];
+  const interfaces = Standalone ? [...externalAddresses()] : [];
   const qualify = ({ id, endpoint }: Extract<ToDataplane, { msg: "HostEndpointUpdate" }>): ToDataplane => {
-    const own = interfaces.flatMap(([name, addresses]) => ([name, "*"].includes(endpoint.name) ? addresses : []));
+    const covered = primaryNameOf(id) ?? endpoint.name;
+    const own = interfaces.flatMap(([name, addresses]) => ([name, "*"].includes(covered) ? addresses : []));
     const expected = {
       expected_ipv4_addrs: [...endpoint.expected_ipv4_addrs, ...own.filter((address) => !address.includes(":"))],
       expected_ipv6_addrs: [...endpoint.expected_ipv6_addrs, ...own.filter((address) => address.includes(":"))],

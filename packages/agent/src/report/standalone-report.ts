@@ -7,6 +7,7 @@ import type { HostReport, ProtectionProblem, StandaloneReport } from "@bulrush/d
 import { canonicalAddress } from "@bulrush/ip";
 import { objectName } from "@bulrush/model";
 import type { DirectoryTracker } from "../source/directory-tracker.ts";
+import type { SourceReport } from "../source/source.ts";
 
 /** Invalid manifest files that are reported as problems. The rest are left out. */
 const MAX_MANIFEST_PROBLEMS = 20;
@@ -70,17 +71,17 @@ export function externalAddresses(): ReadonlyMap<string, readonly string[]> {
 }
 
 interface StandaloneFacts {
-  readonly directory: DirectoryTracker;
+  readonly source: SourceReport;
   readonly settings: FelixConfig;
   /** Undefined until the dataplane has started. */
   readonly host: HostReport | undefined;
-  /** Why the agent's desired state may differ from the directory, if it may. */
+  /** Why the agent's desired state may differ from its source, if it may. */
   readonly syncProblem: string | undefined;
   readonly rejected: readonly Rejection[];
 }
 
 export function standaloneReport({
-  directory,
+  source: { detail, directory },
   settings,
   host,
   syncProblem,
@@ -92,7 +93,7 @@ export function standaloneReport({
     problems: withDirectoryProblems([], directory),
     endpoints: [],
   };
-  const pending = directory.isApplied ? undefined : "applying a change";
+  const pending = directory?.isApplied === false ? "applying a change" : undefined;
   const unapplied = syncProblem ?? (report.phase === "in-sync" ? pending : report.reason);
   const isCovered = ([name, own]: readonly [string, readonly string[]]): boolean =>
     report.endpoints.some(({ interfaceName, addresses }) =>
@@ -105,7 +106,7 @@ export function standaloneReport({
   return {
     ...report,
     hostname: settings.FelixHostname,
-    directory: directory.path,
+    ...(directory === undefined ? { source: detail } : { directory: directory.path }),
     ...(unapplied !== undefined && { unapplied }),
     failsafePorts: {
       inbound: portsText(settings.FailsafeInboundHostPorts),
@@ -113,6 +114,6 @@ export function standaloneReport({
     },
     otherInterfaces: host ? [...externalAddresses()].flatMap((entry) => (isCovered(entry) ? [] : entry[0])) : [],
     rejected: rejected.map((rejection) => ({ policy: objectName(rejection), reason: rejection.reason })),
-    unconfirmed: directory.unconfirmed(),
+    unconfirmed: directory?.unconfirmed() ?? [],
   };
 }

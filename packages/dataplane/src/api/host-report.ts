@@ -14,14 +14,16 @@ export interface HostReport {
   readonly endpoints: readonly EndpointReport[];
 }
 
-/** The state of an agent that reads a directory of manifests itself, as served on its admin socket. */
+/** The state of a host outside Kubernetes, as served on its admin socket. */
 export interface StandaloneReport extends Omit<HostReport, "notices"> {
   /** The notices of the dataplane and of the rest of the agent. */
   readonly notices?: readonly NodeProblem[];
   readonly hostname: string;
-  /** The absolute path of the directory. */
-  readonly directory: string;
-  /** Why the kernel may lack something that the agent has read from the directory. Absent if it has everything. */
+  /** The absolute path of the directory, if the agent reads one itself. */
+  readonly directory?: string;
+  /** The state of the connection to Typha or etcd, if the agent reads no directory. */
+  readonly source?: string;
+  /** Why the kernel may lack something that the agent's source has. Absent if it has everything. */
   readonly unapplied?: string;
   /** Each port as `protocol:port` or `protocol:network:port`. */
   readonly failsafePorts: { readonly inbound: readonly string[]; readonly outbound: readonly string[] };
@@ -29,7 +31,7 @@ export interface StandaloneReport extends Omit<HostReport, "notices"> {
   readonly otherInterfaces: readonly string[];
   /** The policies that failed closed on this host. */
   readonly rejected: readonly { readonly policy: string; readonly reason: string }[];
-  /** The policies with an unconfirmed change, which is reverted from `deadlineMs` (Unix time) on. */
+  /** The policies in the directory with an unconfirmed change, which is reverted from `deadlineMs` (Unix time) on. */
   readonly unconfirmed: readonly {
     readonly policy: string;
     readonly deadlineMs: number;

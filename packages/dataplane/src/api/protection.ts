@@ -49,8 +49,9 @@ export const PROTECTION_PROBLEM_KINDS = [
    */
   "UnprotectedHost",
   /**
-   * A HostEndpoint's `interfaceName` does not exist, or no interface has one of its `expectedIPs`. A standalone host
-   * also reports a second HostEndpoint for one interface. Remedy: Correct the HostEndpoint.
+   * A HostEndpoint protects nothing. Its `interfaceName` does not exist, or no interface has one of its `expectedIPs`.
+   * Or its interface is a port of a bridge or bond, or has no address while another interface has the expected one. A
+   * standalone host also reports a second HostEndpoint for one interface. Remedy: Correct the HostEndpoint.
    */
   "UnmatchedHostEndpoint",
   /**
@@ -133,6 +134,12 @@ export const POD_NOTICE_KINDS = [
    * docs/reference/kernel-requirements.md.
    */
   "MissingKernelFeature",
+  /**
+   * A standalone host has the failsafe ports of a Kubernetes node, which are open to every address. A package upgrade
+   * keeps them on a host that serves one of them. Remedy: Replace them with policy rules. See
+   * docs/how-to/scale-typha.md.
+   */
+  "NodeFailsafePorts",
 ] as const;
 
 /**

@@ -1,5 +1,5 @@
 import { minOf } from "@bulrush/base";
-import { FELIX_TABLE, type FelixConfig, isStandalone } from "@bulrush/config";
+import { FELIX_TABLE, type FelixConfig } from "@bulrush/config";
 import type { MissingFeatures } from "./kernel-features.ts";
 
 /** Reserved routing tables: RT_TABLE_DEFAULT, RT_TABLE_MAIN and RT_TABLE_LOCAL. */
@@ -72,7 +72,6 @@ export function dataplaneConfig(settings: FelixConfig) {
     ipv6Support: settings.Ipv6Support,
     /** Set by the agent if this host booted after the cluster's ClusterInformation was created. */
     hasJoinedLater: false as boolean,
-    standalone: isStandalone(settings),
     allowSpoofedSources: settings.WorkloadSourceSpoofing === "Any",
     flowLog: settings.FlowLogsLocalReporter === "Enabled",
     /** Whether rules copy denied packets and DNS replies to the flow log. */

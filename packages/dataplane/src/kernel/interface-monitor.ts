@@ -270,8 +270,17 @@ export class InterfaceMonitor {
     const texts = this.#options.isExcluded(link.name)
       ? []
       : [...addresses.keys()].map((address) => address.slice(0, address.indexOf("/")));
-    const { index, kind, mtu, name } = link;
-    return { name, index, up, mtu, addresses: new Set(texts), ...(kind === "dummy" && { isDummy: true }) };
+    const { altNames, index, kind, master, mtu, name } = link;
+    return {
+      name,
+      index,
+      up,
+      mtu,
+      addresses: new Set(texts),
+      ...(altNames !== undefined && { altNames }),
+      ...(master !== undefined && { master }),
+      ...(kind === "dummy" && { isDummy: true }),
+    };
   }
 }
 

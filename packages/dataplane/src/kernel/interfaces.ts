@@ -4,7 +4,10 @@ import { Listeners } from "./listeners.ts";
 /** A snapshot of one network interface on this host. */
 export interface Interface {
   readonly name: string;
+  readonly altNames?: readonly string[];
   readonly index: number;
+  /** The index of the bridge, bond or other device of which the interface is a port. */
+  readonly master?: number;
   /** Whether the interface is operationally up. */
   readonly up: boolean;
   readonly mtu: number;

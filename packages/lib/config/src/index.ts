@@ -12,7 +12,7 @@ export {
   felixResourceProblems,
   invalidateCriticalSettings,
 } from "./felix/resource.ts";
-export { CONTROL_PLANE_PORTS, isStandalone, STANDALONE_FAILSAFE_PORTS } from "./felix/standalone.ts";
+export { CONTROL_PLANE_PORTS, STANDALONE_FAILSAFE_PORTS } from "./felix/standalone.ts";
 export { FELIX_TABLE, type FelixConfig } from "./felix/table.ts";
 export type { FailsafePort } from "./felix/types.ts";
 export { changedSettings, loadConfig, type LoadedConfig, requestsUnsupported } from "./load.ts";

@@ -18,6 +18,8 @@ const IFLA = {
   NET_NS_FD: 28,
   LINK_NETNSID: 37,
   TARGET_NETNSID: 46,
+  PROP_LIST: 52,
+  ALT_IFNAME: 53,
 } as const;
 const IFLA_INFO = { KIND: 1, DATA: 2 } as const;
 /** The bridge attributes IFLA_BR_NF_CALL_IPTABLES and IFLA_BR_NF_CALL_IP6TABLES. */
@@ -130,6 +132,9 @@ export function decodeLink(message: MessageReader): Link {
       case IFLA.MASTER:
         link.master = attributes.u32();
         break;
+      case IFLA.PROP_LIST:
+        link.altNames = decodeAltNames(attributes.nested());
+        break;
       case IFLA.LINKINFO: {
         const info = attributes.nested();
         // The kernel sends IFLA_INFO_KIND before IFLA_INFO_DATA, so the link type is known in time.
@@ -147,6 +152,12 @@ export function decodeLink(message: MessageReader): Link {
     }
   }
   return link;
+}
+
+function decodeAltNames(properties: AttributeReader): string[] {
+  const names: string[] = [];
+  while (properties.next()) if (properties.type === IFLA.ALT_IFNAME) names.push(properties.string());
+  return names;
 }
 
 function decodeBridgeOptions(options: AttributeReader): BridgeOptions {

@@ -2,6 +2,8 @@
 export interface Link {
   readonly index: number;
   readonly name: string;
+  /** The interface's alternative names, as systemd-udevd assigns them. Absent if there are none. */
+  readonly altNames?: readonly string[];
   /** Administratively up (IFF_UP). */
   readonly up: boolean;
   /** Operationally up (IFF_RUNNING). */

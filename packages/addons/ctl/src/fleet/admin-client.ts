@@ -21,6 +21,7 @@ import {
 import { isReady, isRunning, podName, unreadyReason } from "../cluster/pods.ts";
 import { inputError, usageError } from "../errors.ts";
 import { settingOf, TLS_OPTIONS, tlsParameters } from "../cli/tls-options.ts";
+import { TYPHA_ADMIN_PORT } from "../standalone/find-host.ts";
 import { type AdminClient, adminClient } from "./admin-http.ts";
 import { adminToken, readToken, tokenFileOf } from "./admin-token.ts";
 import { ForwardingAgent } from "./forwarding-agent.ts";
@@ -46,7 +47,13 @@ export const ADMIN_OPTIONS: readonly OptionSpec[] = [
 ];
 
 /** A program that has an API. */
-const TYPHA = { name: "Typha", labels: TYPHA_PODS, account: "bulrush-typha", setting: "TYPHA_ADMINPORT", port: "9097" };
+const TYPHA = {
+  name: "Typha",
+  labels: TYPHA_PODS,
+  account: "bulrush-typha",
+  setting: "TYPHA_ADMINPORT",
+  port: TYPHA_ADMIN_PORT,
+};
 const MANAGER = {
   name: "manager",
   labels: MANAGER_PODS,

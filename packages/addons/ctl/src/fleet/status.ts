@@ -53,7 +53,7 @@ export const status: Command = withOutputFormat({
     `With a manager, also show how many workloads of each namespace are isolated for ingress and for egress, which means that policy denies by default. The default format lists the ${MAX_SHOWN_NAMESPACES} namespaces with the most open workloads.`,
     "If you may create NetworkPolicies in the release's namespace, also check with a dry run that the API server reaches Typha's webhook.",
     "Exits with 1 if any problem is an error, if no Typha responds, or if no agent is connected. Warnings do not affect the exit code. The manager's problems are warnings, unless policy status or the restore of expired changes cannot run.",
-    "On a standalone host, show the local agent's endpoints, failsafe ports and problems instead. A kubeconfig takes precedence, unless you set --socket or DATASTORE_TYPE=file. So does a running bulrush-typha.service, unless you set --socket.",
+    "On a standalone host, show the local agent's endpoints, failsafe ports and problems instead. A kubeconfig takes precedence, unless you set --socket or DATASTORE_TYPE=file. So does a Typha on the same host, unless you set --socket.",
   ],
   options: [
     ...ADMIN_OPTIONS,

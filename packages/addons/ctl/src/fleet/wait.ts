@@ -19,7 +19,7 @@ import {
 } from "../input/manifests.ts";
 import { timeoutMsOf, timeoutOption } from "../cli/option-values.ts";
 import { addressesLocalHost, addressesLocalTypha, findDatastore } from "../standalone/find-host.ts";
-import { awaitHealthyHost, type ExpectedKeys } from "../standalone/observe-host.ts";
+import { awaitHealthyHost, type ExpectedKeys, noDirectoryError } from "../standalone/observe-host.ts";
 import { withoutStoreFields } from "../store/exportable.ts";
 import { ADMIN_OPTIONS, anyTypha, findTyphas, type Replicas } from "./admin-client.ts";
 import { awaitHealthy, type CompareManifests } from "./observe-fleet.ts";
@@ -58,7 +58,7 @@ export const wait: Command = {
     "Typha's AgentNodeSelector setting selects the Nodes that should run an agent: by default all but Windows nodes. With etcd or a directory, it also selects the hosts that HostEndpoints name. Any other host counts only while it is connected or if --nodes names it.",
     "Policies, network sets, pods and endpoints must match the manifests exactly. Resources that agents receive unconverted (nodes, Services and profile resources) must contain every manifest field except `status`, and may contain additional fields.",
     "If you may not use the admin API, wait only until every node enforces the policies among the manifests.",
-    "On a standalone host, wait for the local agent instead. Without -f, wait until it has applied its whole directory, including deletions.",
+    "On a host that reads a directory, wait for the local agent instead. Without -f, wait until it has applied its whole directory, including deletions.",
   ],
   options: [
     FILE_OPTION,
@@ -167,6 +167,7 @@ async function directoryOf(args: Arguments, io: CommandIo): Promise<string> {
   if (config?.type === "file") return config.directory;
   const { host, problems } = await awaitHealthyHost(args, io, 0);
   if (host === null) throw inputError(problems.map(({ message }) => message).join());
+  if (host.directory === undefined) throw noDirectoryError();
   return host.directory;
 }
 

@@ -7,6 +7,7 @@ import type { ComparedKV, FleetProblem } from "@bulrush/proto/admin";
 import { queryAgent } from "../agent/agent-client.ts";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo, Output } from "../cli/io.ts";
+import { inputError } from "../errors.ts";
 import { formatSummary } from "../output/table.ts";
 import { withProgress } from "../cli/progress.ts";
 import { withoutStoreFields } from "../store/exportable.ts";
@@ -65,12 +66,20 @@ async function observeHost(args: Arguments, expected: ExpectedKeys | undefined):
   }
   if (report === null)
     return unreachable(
-      "The agent does not read a directory of manifests",
-      "Run this command without --socket on the host of a Typha replica, or with a kubeconfig",
+      "The agent is that of a Kubernetes node",
+      "Run this command with a kubeconfig, and without --socket",
     );
+  if (expected !== undefined && report.directory === undefined) throw noDirectoryError();
   const { keys = {}, ...host } = report;
   const problems = assessHost(host, expected ? differingKeys(keys, expected) : [], Date.now());
   return { healthy: problems.every(({ severity }) => severity !== "error"), host, problems };
+}
+
+/** Only an agent that reads a directory can compare its state with manifests. */
+export function noDirectoryError(): Error {
+  return inputError(
+    "This host's agent gets its policy from Typha or etcd. Run the command on the host of a Typha replica, or set --admin. To wait until this host is healthy, run bulrushctl status --wait",
+  );
 }
 
 /** Returns the paths of the keys that the agent has not read as expected. */
@@ -110,7 +119,7 @@ function assessHost(host: StandaloneReport, differing: readonly string[], nowMs:
       `The kernel of ${hostname} may lack changes: ${host.unapplied}`,
       "If this lasts, see the agent's log: journalctl -u bulrush-agent",
     );
-  if (differing.length > 0) {
+  if (directory !== undefined && differing.length > 0) {
     const message = `What the agent has read from ${directory} differs in ${formatList(differing, MAX_NAMED_KEYS)}`;
     add("ManifestsDiffer", directory, message, "Copy the manifests to that directory, or run bulrushctl apply");
   }
@@ -121,7 +130,7 @@ function assessHost(host: StandaloneReport, differing: readonly string[], nowMs:
   return problems;
 }
 
-/** Prints the directory, the protected and other interfaces, and the failsafe ports. */
+/** Prints the source of policy, the protected and other interfaces, and the failsafe ports. */
 export async function printHost(host: StandaloneReport, manager: string | undefined, out: Output): Promise<void> {
   const list = (items: readonly string[]): string => items.join(", ") || "none";
   const endpoints = host.endpoints.map(({ name, interfaceName, addresses, status = "not reported yet" }) => {
@@ -129,7 +138,7 @@ export async function printHost(host: StandaloneReport, manager: string | undefi
     return `${name} on ${interfaceName || addresses.join(" and ")} (${state})`;
   });
   const rows = {
-    Directory: host.directory,
+    ...(host.directory === undefined ? { Source: host.source ?? "unknown" } : { Directory: host.directory }),
     ...(host.phase !== "starting" && { Endpoints: list(endpoints) }),
     ...(host.otherInterfaces.length > 0 && { "No policy on": list(host.otherInterfaces) }),
     "Failsafe in": list(host.failsafePorts.inbound),

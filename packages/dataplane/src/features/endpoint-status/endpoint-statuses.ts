@@ -1,10 +1,13 @@
+import { isDeepStrictEqual } from "node:util";
 import { pushAll } from "@bulrush/base";
+import type { DataplaneHostEndpoint } from "@bulrush/proto";
 import type { EndpointStatus, FromDataplane } from "../../api/status.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import type { LocalWorkload } from "../../core/workload-endpoints.ts";
 import type { HostEndpointsManager } from "../policy/managers/host-endpoints-manager.ts";
 import type { RoutesManager } from "../routes/routes-manager.ts";
 import type { InterfaceSysctls } from "../sysctls/interface-sysctls.ts";
+import { findBypass } from "./bypassed-interface.ts";
 import { StatusFiles } from "./status-files.ts";
 
 interface EndpointStatusInputs extends Pick<Host, "config" | "endpoints" | "interfaces"> {
@@ -27,7 +30,7 @@ export class EndpointStatuses implements Reconciler {
   readonly #dirty = new Set<string>();
   readonly #dirtyInterfaces = new Set<string>();
   readonly #files: StatusFiles | undefined;
-  readonly #hosts = new Map<string, EndpointStatus>();
+  readonly #hosts = new Map<string, FromDataplane>();
 
   constructor(inputs: EndpointStatusInputs) {
     this.#inputs = inputs;
@@ -95,15 +98,14 @@ export class EndpointStatuses implements Reconciler {
   #hostChanges(): FromDataplane[] {
     const { hostEndpoints } = this.#inputs;
     const messages: FromDataplane[] = [];
-    const seen = new Set(hostEndpoints.endpoints.keys());
-    for (const id of seen) {
-      const status = this.#hostStatus(id);
-      if (this.#hosts.get(id) === status) continue;
-      this.#hosts.set(id, status);
-      messages.push({ msg: "HostEndpointStatusUpdate", id, status });
+    for (const [id, endpoint] of hostEndpoints.endpoints) {
+      const message = { msg: "HostEndpointStatusUpdate", id, ...this.#hostStatus(id, endpoint) } as const;
+      if (isDeepStrictEqual(this.#hosts.get(id), message)) continue;
+      this.#hosts.set(id, message);
+      messages.push(message);
     }
     for (const id of this.#hosts.keys())
-      if (!seen.has(id)) {
+      if (!hostEndpoints.endpoints.has(id)) {
         this.#hosts.delete(id);
         messages.push({ msg: "HostEndpointStatusRemove", id });
       }
@@ -112,18 +114,17 @@ export class EndpointStatuses implements Reconciler {
 
   /**
    * Returns a host endpoint's status: "up" for the wildcard endpoint or if a matched interface is up, "down" if all
-   * matched interfaces are down, and "error" if the endpoint matches no existing interface.
+   * matched interfaces are down, and "error" if the IP hooks see no interface that it matches.
    */
-  #hostStatus(id: string): EndpointStatus {
+  #hostStatus(id: string, endpoint: DataplaneHostEndpoint): { status: EndpointStatus; discoveredInterface?: string } {
     const { hostEndpoints, interfaces } = this.#inputs;
     const { byInterface, wildcard } = hostEndpoints.match;
-    if (wildcard === id) return "up";
-    let status: EndpointStatus = "error";
-    for (const [name, owner] of byInterface) {
-      const link = owner === id ? interfaces.get(name) : undefined;
-      if (link?.up === true) return "up";
-      if (link !== undefined) status = "down";
-    }
-    return status;
+    if (wildcard === id) return { status: "up" };
+    const matched = [...byInterface].flatMap(([name, owner]) => (owner === id ? (interfaces.get(name) ?? []) : []));
+    const links = matched.filter((link) => findBypass(endpoint, link, interfaces) === undefined);
+    if (links.length === 0) return { status: "error" };
+    const status = links.some(({ up }) => up) ? "up" : "down";
+    const byAltName = links.find(({ altNames }) => altNames?.includes(endpoint.name));
+    return { status, ...(byAltName && { discoveredInterface: byAltName.name }) };
   }
 }

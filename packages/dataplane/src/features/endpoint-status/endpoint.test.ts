@@ -181,7 +181,7 @@ describe("endpoint sysctls and status", () => {
 
   it("HostSysctls warns once about conntrack features that the kernel lacks", () => {
     const host = new HostSysctls(
-      { IPForwarding: undefined, ipv6Support: true, standalone: false },
+      { IPForwarding: undefined, ipv6Support: true, Standalone: false },
       { carriesWorkloads: true },
     );
     kernel.missing.add("net/netfilter/nf_conntrack_sctp_timeout_established");
@@ -192,7 +192,7 @@ describe("endpoint sysctls and status", () => {
     assert.equal(warnings.length, 1);
     assert.match(warnings[0] ?? "", /SCTP/);
     run(
-      new HostSysctls({ IPForwarding: undefined, ipv6Support: true, standalone: false }, { carriesWorkloads: true }),
+      new HostSysctls({ IPForwarding: undefined, ipv6Support: true, Standalone: false }, { carriesWorkloads: true }),
       new FakeSysctls(),
     );
     assert.equal(warnings.length, 1, "no warning when all features are present");
@@ -200,7 +200,7 @@ describe("endpoint sysctls and status", () => {
 
   it("HostSysctls sets accept_ra=2 on interfaces with an advertised route or address, and logs it", () => {
     const host = new HostSysctls(
-      { IPForwarding: undefined, ipv6Support: true, standalone: false },
+      { IPForwarding: undefined, ipv6Support: true, Standalone: false },
       { carriesWorkloads: true },
     );
     const link = (index: number, name: string) => ({ index, name }) as Link;
@@ -249,7 +249,7 @@ describe("endpoint sysctls and status", () => {
 
   it("HostSysctls enables forwarding, warns once about a failed write, and repairs drift", () => {
     const host = new HostSysctls(
-      { IPForwarding: undefined, ipv6Support: true, standalone: false },
+      { IPForwarding: undefined, ipv6Support: true, Standalone: false },
       { carriesWorkloads: true },
     );
     assert.deepEqual(run(host, kernel), { failures: [], drift: [] });
@@ -266,7 +266,7 @@ describe("endpoint sysctls and status", () => {
     const other = new FakeSysctls();
     other.failing = "ip_forward";
     const failingHost = new HostSysctls(
-      { IPForwarding: undefined, ipv6Support: false, standalone: false },
+      { IPForwarding: undefined, ipv6Support: false, Standalone: false },
       { carriesWorkloads: true },
     );
     for (let i = 0; i < 2; i++) {
@@ -296,7 +296,7 @@ describe("endpoint sysctls and status", () => {
     );
     const off = new FakeSysctls();
     run(
-      new HostSysctls({ IPForwarding: "Disabled", ipv6Support: true, standalone: false }, { carriesWorkloads: true }),
+      new HostSysctls({ IPForwarding: "Disabled", ipv6Support: true, Standalone: false }, { carriesWorkloads: true }),
       off,
     );
     assert.deepEqual(off.writes, ["net/netfilter/nf_conntrack_acct=1"]);

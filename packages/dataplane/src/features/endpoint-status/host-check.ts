@@ -1,8 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { compareStrings, messageOf } from "@bulrush/base";
 import { isStaged, policyIdText } from "@bulrush/calc/id-text";
+import { CONTROL_PLANE_PORTS, type FailsafePort } from "@bulrush/config";
 import type { DataplaneHostEndpoint, TierInfo, ToDataplane } from "@bulrush/proto";
-import type { ProtectionProblem } from "../../api/protection.ts";
+import type { PodNotice, ProtectionProblem } from "../../api/protection.ts";
 import type { HostRole } from "../../core/host-role.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { repeat } from "../../core/repeat.ts";
@@ -14,6 +15,7 @@ import { interfacesOf } from "../policy/managers/host-endpoint-match.ts";
 import type { HostEndpointsManager } from "../policy/managers/host-endpoints-manager.ts";
 import { decidesEveryPacket } from "../policy/unconditional-rule.ts";
 import { FORWARDING } from "../sysctls/host-sysctls.ts";
+import { findBypass } from "./bypassed-interface.ts";
 
 /** Interval between reads of the forwarding sysctls, which a container engine sets when it starts. */
 const POLL_MS = 2000;
@@ -23,10 +25,12 @@ const MAX_NAMED_INTERFACES = 8;
 /**
  * Reports the host traffic that policy is meant to cover but does not.
  *
- *     UnmatchedHostEndpoint   any host     a HostEndpoint's interface or addresses do not exist
+ *     UnmatchedHostEndpoint   any host     a HostEndpoint's interface or addresses do not exist, or the IP hooks
+ *                                          see its traffic on another interface
  *                             standalone   another HostEndpoint has taken its interface
  *     UnprotectedHost         standalone   no HostEndpoint names the host
  *     UnprotectedForwarding   standalone   the kernel forwards, and no policy decides on all forwarded packets
+ *     NodeFailsafePorts       standalone   the settings keep a Kubernetes node's failsafe ports open (a notice)
  *
  * A standalone host that carries workloads is treated as a node: it needs no HostEndpoint, and forwards by design.
  * The forwarding check reads the sysctls instead of other programs' DNAT rules, so it holds for every container engine
@@ -54,28 +58,33 @@ export class HostCheck implements Reconciler {
     const poll = (): void => {
       if (!isDeepStrictEqual(this.#readForwarding(), this.#forwarding)) requestApply();
     };
-    if (config.standalone) repeat(clock, signal, () => POLL_MS, poll);
+    if (config.Standalone) repeat(clock, signal, () => POLL_MS, poll);
   }
 
   onUpdate(message: ToDataplane): void {
-    if (!this.#host.config.standalone) return;
+    if (!this.#host.config.Standalone) return;
     if (message.msg === "ActivePolicyUpdate" && message.policy.inbound_rules.some(decidesEveryPacket))
       this.#decisive.add(policyIdText(message.id));
     else if (message.msg === "ActivePolicyUpdate" || message.msg === "ActivePolicyRemove")
       this.#decisive.delete(policyIdText(message.id));
   }
 
-  apply({ protection }: ApplyContext): void {
+  apply({ notices, protection }: ApplyContext): void {
+    const { config } = this.#host;
     const { endpoints } = this.#hostEndpoints;
     this.#forwarding = this.#readForwarding();
+    // An agent that is given only Typha's address could also be that of a node without pods.
+    const needsEndpoint = this.#isPlainHost && config.DatastoreType !== "";
     protection.problems =
-      endpoints.size === 0 && this.#isPlainHost
+      endpoints.size === 0 && needsEndpoint
         ? [this.#unprotectedHost()]
         : [...endpoints].flatMap(([id, endpoint]) => this.#checkEndpoint(id, endpoint) ?? []);
+    const hasNodePorts = [config.FailsafeInboundHostPorts, config.FailsafeOutboundHostPorts].some(opensControlPlane);
+    if (config.Standalone && hasNodePorts) notices.push(nodeFailsafePorts(config.FelixHostname));
   }
 
   get #isPlainHost(): boolean {
-    return this.#host.config.standalone && !this.#role.carriesWorkloads;
+    return this.#host.config.Standalone && !this.#role.carriesWorkloads;
   }
 
   #readForwarding(): readonly string[] {
@@ -127,6 +136,11 @@ export class HostCheck implements Reconciler {
         `Set its spec.interfaceName to one of this host's interfaces: ${this.#interfaceNames()}`,
       );
     }
+    const links = names.flatMap((name) => interfaces.get(name) ?? []);
+    const bypasses = links.flatMap((link) => findBypass(endpoint, link, interfaces) ?? []);
+    const bypass = bypasses.length === links.length ? bypasses[0] : undefined;
+    if (bypass !== undefined)
+      return unmatched(bypass.cause, `Set its spec.interfaceName to ${bypass.seenOn}, which has that traffic`);
     if (!this.#isPlainHost) return undefined;
     const owners = names.map((name) => (isWildcard ? wildcard : byInterface.get(name)));
     if (!owners.includes(id))
@@ -158,9 +172,26 @@ export class HostCheck implements Reconciler {
   #interfaceNames(): string {
     const { config, interfaces } = this.#host;
     const names = [...interfaces.all()]
-      .filter((link) => transmits(link) && !isWorkloadInterface(link.name, config.InterfacePrefix))
+      .filter(
+        (link) =>
+          link.master === undefined && transmits(link) && !isWorkloadInterface(link.name, config.InterfacePrefix),
+      )
       .sort((a, b) => Number(b.addresses.size > 0) - Number(a.addresses.size > 0) || compareStrings(a.name, b.name))
       .map(({ name }) => name);
     return [...names.slice(0, MAX_NAMED_INTERFACES), '"*" for all'].join(", ");
   }
+}
+
+function opensControlPlane(list: readonly FailsafePort[]): boolean {
+  return CONTROL_PLANE_PORTS.every((number) => list.some(({ net, port }) => port === number && net === undefined));
+}
+
+function nodeFailsafePorts(hostname: string): PodNotice {
+  return {
+    kind: "NodeFailsafePorts",
+    subject: hostname,
+    message: `Host ${hostname} has the failsafe ports of a Kubernetes node, so its policy does not apply to TCP ports ${CONTROL_PLANE_PORTS.join(", ")}`,
+    remedy:
+      "Allow the ports that it needs with policy rules. Then remove FELIX_FAILSAFEINBOUNDHOSTPORTS and FELIX_FAILSAFEOUTBOUNDHOSTPORTS from /etc/bulrush/agent.env, and restart the agent",
+  };
 }

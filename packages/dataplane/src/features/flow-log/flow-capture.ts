@@ -129,7 +129,7 @@ export class FlowCapture {
       pods: this.pods,
       judge: this.judge,
       routes: kernel.routes,
-      recordsHost: () => config.standalone || this.#hostEndpoints.size > 0,
+      recordsHost: () => config.Standalone || this.#hostEndpoints.size > 0,
       onOverLimit: (kind, namespace) =>
         this.#addGap(
           kind === "answered" ? "over-limit" : "flood",

@@ -82,7 +82,7 @@ kernelTests(import.meta.filename, () => {
       for (const address of [EXT, HOST, "127.0.0.1", "::1"]) await lab.connect(undefined, address, 80);
       await lab.connect("ext", HOST, 81);
     };
-    const flows = await record([], traffic, { DatastoreType: "file" });
+    const flows = await record([], traffic, { Standalone: "true" });
     assert.deepEqual(
       totals(flows, (flow) => [flow.direction, flow.destination, flow.port]),
       { [`egress ${EXT} 80`]: "1/1", [`ingress ${HOST} 81`]: "1/1" },

@@ -101,7 +101,7 @@ export class BootGuard implements Reconciler {
       this.#savedMatch = match;
     } catch (error) {
       // A cluster's nodes do not load the guard, so they must not fail over it.
-      if (config.standalone) return context.fail(`update the boot guard ${path}`, error);
+      if (config.Standalone) return context.fail(`update the boot guard ${path}`, error);
       this.#host.log("warn", "Failed to update the boot guard", { path, error: messageOf(error) });
       this.#savedMatch = match;
     }

@@ -7,7 +7,7 @@ import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
 import type { Kernel, Sysctls } from "../../kernel/kernel.ts";
 import { sysctlDrift } from "./sysctl-drift.ts";
 
-type Config = Pick<DataplaneConfig, "IPForwarding" | "ipv6Support" | "standalone">;
+type Config = Pick<DataplaneConfig, "IPForwarding" | "ipv6Support" | "Standalone">;
 
 /** The sysctls that enable IP forwarding, by IP family. */
 export const FORWARDING = { 4: "net/ipv4/ip_forward", 6: "net/ipv6/conf/all/forwarding" } as const;
@@ -80,7 +80,7 @@ export class HostSysctls implements Reconciler {
   apply(context: ApplyContext): void {
     const { carriesWorkloads } = this.#role;
     if (!this.#isResyncDue && carriesWorkloads === this.#carriedWorkloads) return;
-    const { IPForwarding, ipv6Support, standalone } = this.#config;
+    const { IPForwarding, ipv6Support, Standalone } = this.#config;
     const forwards = IPForwarding === undefined ? carriesWorkloads : IPForwarding === "Enabled";
     const paths: string[] = [ACCOUNTING];
     if (forwards) paths.push(FORWARDING[4]);
@@ -90,7 +90,7 @@ export class HostSysctls implements Reconciler {
     const { kernel, log } = context;
     const { sysctls } = kernel;
     // A node's CNI plugin may enable forwarding itself, before the agent knows of a workload.
-    if (ipv6Support && (forwards || carriesWorkloads || !standalone)) this.#preserveAdvertisedRoutes(kernel, log);
+    if (ipv6Support && (forwards || carriesWorkloads || !Standalone)) this.#preserveAdvertisedRoutes(kernel, log);
     if (this.#isFirstApply) this.#warnMissingFeatures(sysctls, log);
     for (const setting of this.#settings) {
       try {

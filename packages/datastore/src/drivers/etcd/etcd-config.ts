@@ -84,3 +84,8 @@ export function validateEtcdConfig(config: EtcdDatastoreConfig): EtcdDatastoreCo
   }
   return config;
 }
+
+/** Returns the ports of the endpoints. Members that DNS lists are assumed to have etcd's standard port. */
+export function etcdPorts({ endpoints }: EtcdDatastoreConfig): number[] {
+  return endpoints?.flatMap((text) => parseEndpoint(text, false)?.port ?? []) ?? [2379];
+}

@@ -6,10 +6,3 @@ export const STANDALONE_FAILSAFE_PORTS = {
 
 /** The ports that are failsafe in both directions by default, except on a standalone host. */
 export const CONTROL_PLANE_PORTS: readonly number[] = [179, 2379, 2380, 5473, 5474, 6443, 6666, 6667];
-
-/** Returns whether the agent reads a directory of manifests itself, without Typha. */
-export function isStandalone(
-  settings: Readonly<Record<"DatastoreType" | "TyphaAddr" | "TyphaK8sServiceName", string>>,
-): boolean {
-  return settings.DatastoreType === "file" && settings.TyphaAddr === "" && settings.TyphaK8sServiceName === "";
-}

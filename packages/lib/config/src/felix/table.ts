@@ -29,6 +29,10 @@ const STARTUP = settings(
       type: bool(),
       doc: "Run beside another policy agent, write nothing but the flow spool, and report the connections that would be denied. See [Shadow mode](../how-to/shadow-mode.md).",
     },
+    Standalone: {
+      type: bool(),
+      doc: "Whether this is a [host outside Kubernetes](../how-to/standalone-host.md), which has fewer failsafe ports and needs a HostEndpoint. It is detected: a host is a node if it has a kubeconfig, `TyphaK8sServiceName` or the Kubernetes datastore, or if the agent runs in a pod. With the file datastore, only `TyphaK8sServiceName` counts.",
+    },
     TyphaAddr: {
       type: authorities(),
       doc: "Addresses of Typha's replicas. A name stands for all of its addresses. Without this or `TyphaK8sServiceName`, the agent reads the datastore directly.",
@@ -295,7 +299,7 @@ const ENFORCEMENT = settings(
     FailsafeOutboundHostPorts: {
       type: felix.failsafePorts,
       default: `udp:53,udp:67,${CONTROL_PLANE}`,
-      doc: "Remote ports that the host can reach regardless of policy; `none` for no ports. A standalone host defaults to DNS and DHCP.",
+      doc: "Remote ports that the host can reach regardless of policy; `none` for no ports. A standalone host defaults to DNS, DHCP and the ports of its Typha, etcd and manager.",
     },
     WireguardListeningPort: { type: port, default: 51820, doc: "UDP port of WireGuard for IPv4." },
     WireguardListeningPortV6: { type: port, default: 51821, doc: "UDP port of WireGuard for IPv6." },

@@ -14,7 +14,8 @@ export interface InterfaceAssignment {
 
 /**
  * Matches host endpoints to interfaces. An endpoint with an interface name matches by name only, even before the
- * interface exists, so the interface is never unprotected. An endpoint without a name matches every interface that has
+ * interface exists, so the interface is never unprotected. An alternative name matches once an interface has it.
+ * An endpoint without a name matches every interface that has
  * one of its expected addresses. Invalid names are ignored. If several endpoints match an interface, the lowest ID
  * wins.
  *
@@ -44,15 +45,20 @@ export function matchHostEndpoints(
   return { byInterface, wildcard };
 }
 
-/** Returns the endpoint's interface name, or else the names of the interfaces that have one of its expected addresses. */
+/** Returns the name of the endpoint's interface, or else those of the interfaces that have one of its expected addresses. */
 export function interfacesOf(endpoint: DataplaneHostEndpoint, interfaces: readonly Interface[]): string[] {
-  if (endpoint.name !== "") return [endpoint.name];
+  if (endpoint.name === "") return withExpectedAddress(endpoint, interfaces).map(({ name }) => name);
+  // Rules compare only an interface's primary name.
+  const link = interfaces.find(({ altNames }) => altNames?.includes(endpoint.name));
+  return [link?.name ?? endpoint.name];
+}
+
+/** Returns the interfaces that have one of the endpoint's expected addresses. */
+export function withExpectedAddress(endpoint: DataplaneHostEndpoint, interfaces: readonly Interface[]): Interface[] {
   const expected = [...endpoint.expected_ipv4_addrs, ...endpoint.expected_ipv6_addrs].map(
     (text) => canonicalAddress(text) ?? text,
   );
-  return interfaces
-    .filter(({ addresses }) => expected.some((address) => addresses.has(address)))
-    .map(({ name }) => name);
+  return interfaces.filter(({ addresses }) => expected.some((address) => addresses.has(address)));
 }
 
 /** Returns true if a host endpoint covers any interface. */

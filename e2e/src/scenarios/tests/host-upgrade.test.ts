@@ -1,0 +1,4 @@
+import { hostUpgrade } from "../host-upgrade.ts";
+import { scenarioTest } from "./scenario-test.ts";
+
+scenarioTest(hostUpgrade);
