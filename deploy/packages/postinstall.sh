@@ -15,6 +15,7 @@ serves_node_port() {
     if systemctl --quiet is-enabled $unit 2>/dev/null; then return 0; fi
   done
   # The kernel prints addresses and ports in hexadecimal, and the state LISTEN as 0A.
+  # The second pattern leaves out 127.0.0.0/8, also as a mapped address, and ::1.
   listeners=$(grep -hs ' 0A ' /proc/net/tcp /proc/net/tcp6 | grep -Ev ': (0{16}FFFF0{4})?.{6}7F:|: 0{25}10{6}:') || true
   for port in $node_ports; do
     if echo "$listeners" | grep -q "$(printf ':%04X ' $port)"; then return 0; fi
@@ -35,7 +36,8 @@ keep_list() {
 }
 
 is_node() {
-  grep -Eqis '^(FELIX_)?DATASTORE_?TYPE="?kubernetes|^FELIX_TYPHAK8SSERVICENAME=.' $settings
+  grep -Eqis '^(FELIX_)?DATASTORE_?TYPE=.?kubernetes|^FELIX_TYPHAK8SSERVICENAME=.|^FELIX_STANDALONE=.?(f|n|0)' $settings ||
+    { grep -qs '^KUBECONFIG=.' $settings && ! grep -Eqs '^(DATASTORE_TYPE|BULRUSH_DATASTORE_DIR|ETCD_ENDPOINTS)=.' $settings; }
 }
 
 if [ -e $state/boot-guard.nft ] && ! is_node && serves_node_port; then

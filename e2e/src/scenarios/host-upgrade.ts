@@ -48,7 +48,7 @@ class Host {
     this.namespace = network.addHost({ name, addresses: [must(parseAddress(address), address)] }).namespace;
     network.disableForwarding(name);
     this.#directory = join(WORK_DIR, name);
-    mkdirSync(this.#directory);
+    mkdirSync(this.#directory, { recursive: true });
     const packaged = readFileSync(join(REPOSITORY, "deploy/packages/agent.env"), "utf8");
     writeFileSync(this.settingsFile, `${packaged}FELIX_TYPHAADDR=${TYPHAS}\n`);
   }

@@ -65,6 +65,7 @@ labTests(import.meta.filename, () => {
     before(async () => {
       mkdirSync(DIRECTORY);
       etcd = await EtcdServer.start();
+      assert.equal((await runCli(["initialize"], "", { ETCD_ENDPOINTS: etcd.endpoint })).code, 0);
       proxy = await FaultProxy.start(etcd.port, { listenHost: FABRIC_ADDRESS, listenPort: ETCD_PORT });
       const env = { ...PACKAGE, TYPHA_SERVERHOST: FABRIC_ADDRESS, TYPHA_SERVERPORT: String(TYPHA_PORT) };
       typha = Program.start({ name: "bulrush-typha", env, logFile: "/run/typha.log" });

@@ -222,7 +222,7 @@ labTests(import.meta.filename, () => {
     assert.match((await ctl("status")).out, /web-1-eth0 on eth0 \(not enforced\)/);
     assert.match((await ctl("explain --from 192.0.2.2 --to node:web-1 --port 3306")).out, /^unprotected/);
     writeFileSync(FILE, GUIDE.replace("interfaceName: eth0", "interfaceName: ens3"));
-    await expectProblem("UnmatchedHostEndpoint", /this host's interfaces: br0, eth1, "/);
+    await expectProblem("UnmatchedHostEndpoint", /this host's interfaces: br0, eth1, \W+ for all/);
     await enforce(GUIDE.replace("interfaceName: eth0", "interfaceName: br0"));
     await expectOpen([80, 443, 2222]);
   });
@@ -235,6 +235,18 @@ labTests(import.meta.filename, () => {
     // As on a host with unnumbered BGP.
     shell("ip address delete 192.0.2.1/32 dev eth1; ip address add 192.0.2.1/32 dev lo");
     await expectApplied();
+  });
+
+  test("an address on loopback matches no endpoint, and the host still reaches itself", async (t) => {
+    t.after(() => shell("ip address delete 203.0.113.1/32 dev lo"));
+    shell("ip address add 203.0.113.1/32 dev lo");
+    const byAddress = ORDINARY.replace("  interfaceName: eth0\n", "").replace("{ action: Allow }", "{ action: Deny }");
+    await enforce(byAddress.replace('"2001:db8::1"', "203.0.113.1"));
+    for (const to of ["node:web-1", "192.0.2.1", "127.0.0.1"])
+      assert.match((await ctl(`explain --from node:web-1 --to ${to} --port 3306`)).out, /^allow/);
+    // Another name, because an endpoint keeps its interface while it has no address.
+    writeFileSync(FILE, byAddress.replace("web-1-eth0", "vip").replace('192.0.2.1, "2001:db8::1"', "203.0.113.1"));
+    await expectProblem("UnmatchedHostEndpoint", /no interface has the address 203\.0\.113\.1, except loopback/);
   });
 
   test("an endpoint with an alternative name protects its interface", async () => {

@@ -48,10 +48,10 @@ interface SavedSettings {
 export function readLocalSettings({ env, configFile = DEFAULT_CONFIG_FILE }: ProcessOptions): LocalSettings {
   const read = { ...readLocalSources(env, configFile), defaults: { FelixHostname: hostname().toLowerCase() } };
   const local = withShadowSettings(read);
-  const withoutDefaults = loadFelixConfig(local);
-  const { values } = withoutDefaults;
-  const defaults = { ...local.defaults, ...standaloneDefaults(withoutDefaults, env) };
-  const sources = { ...local, defaults, lastGood: readLastGood(values) };
+  const { values } = loadFelixConfig(local);
+  const withLastGood = { ...local, lastGood: readLastGood(values) };
+  const defaults = { ...local.defaults, ...standaloneDefaults(loadFelixConfig(withLastGood), env) };
+  const sources = { ...withLastGood, defaults };
   const loaded = loadFelixConfig(sources);
   const { StateDir } = local === read ? values : loadFelixConfig(read).values;
   const flowDirectory = StateDir && join(StateDir, FLOWS_DIRECTORY);

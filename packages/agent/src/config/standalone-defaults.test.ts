@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
-import { readLocalSettings } from "./local-settings.ts";
+import { readLocalSettings, saveLastGood } from "./local-settings.ts";
 import { sshPorts } from "./standalone-defaults.ts";
 
 test("sshPorts() reads Port and ListenAddress, also from included files", () => {
@@ -41,6 +41,9 @@ for (const [title, env, outbound] of [
   ["etcd, with a remote manager", { ...ETCD, FELIX_MANAGERADDR: "[fd00::1]:6000" }, [2379, 12379, 6000]],
   ["Typha, with the package's settings", { ...DIRECTORY, ...TYPHA }, [5473, 15473, 5474]],
   ["Typha, without a datastore", TYPHA, [5473, 15473, 5474]],
+  ["Typha, without the unused directory", { ...TYPHA, DATASTORE_TYPE: "file" }, [5473, 15473, 5474]],
+  ["Typha, with a misspelled datastore", { ...TYPHA, DATASTORE_TYPE: "etcd" }, [5473, 15473, 5474]],
+  ["Typha, with an invalid manager", { ...TYPHA, FELIX_MANAGERADDR: "m:0" }, [5473, 15473]],
   ["Kubernetes, if the setting says so", { ...POD, FELIX_STANDALONE: "true" }, []],
 ] as const)
   test(`a host on ${title} has only SSH and its servers as failsafe TCP ports`, () => {
@@ -68,4 +71,10 @@ for (const [title, env] of [
 test("a host's own list replaces the default", () => {
   const settings = settingsOf({ ...DIRECTORY, FELIX_FAILSAFEINBOUNDHOSTPORTS: "tcp:2379" });
   assert.deepEqual(tcpPorts(settings.FailsafeInboundHostPorts), [2379]);
+});
+
+test("a misspelled Standalone keeps the ports of its last good value", async () => {
+  const env = { ...ETCD, FELIX_STATEDIR: tempDirectory(), FELIX_STANDALONE: "false" };
+  await saveLastGood(readLocalSettings({ env, configFile: "/nonexistent" }).loaded);
+  assert.ok(tcpPorts(settingsOf({ ...env, FELIX_STANDALONE: "flase" }).FailsafeInboundHostPorts).includes(6443));
 });

@@ -13,45 +13,57 @@ type Env = Readonly<Record<string, string | undefined>>;
 const SSHD_CONFIG = "/etc/ssh/sshd_config";
 /** Number of sshd configuration files that are read. Further included files are ignored. */
 const MAX_SSHD_FILES = 100;
-/** The variables that show a cluster if the datastore is Kubernetes only by default. */
-const CLUSTER_VARIABLES = /^(CALICO_)?(DATASTORE_TYPE|KUBECONFIG|K8S_API_ENDPOINT)$|^BULRUSH_DATASTORE_CONFIG$/;
+/** The variables that show a cluster if no other datastore is configured. */
+const CLUSTER_VARIABLES = /^(CALICO_)?(KUBECONFIG|K8S_API_ENDPOINT)$|^BULRUSH_DATASTORE_CONFIG$/;
 
 /** Returns the defaults that differ on a standalone host, by setting name. Returns none for a Kubernetes node. */
 export function standaloneDefaults({ origins, values }: LoadedConfig<FelixConfig>, env: Env): Record<string, string> {
+  const datastore = validDatastore(values, env);
+  const isStandalone = origins.has("Standalone") ? values.Standalone : !isKubernetesNode(values, datastore, env);
+  if (!isStandalone) return {};
+  return {
+    Standalone: "true",
+    ...(datastore !== undefined && datastore.type !== "kubernetes" && { DatastoreType: datastore.type }),
+    FailsafeInboundHostPorts: withTcpPorts(STANDALONE_FAILSAFE_PORTS.inbound, sshPorts()),
+    FailsafeOutboundHostPorts: withTcpPorts(STANDALONE_FAILSAFE_PORTS.outbound, serverPorts(values, datastore)),
+  };
+}
+
+/** An agent on Typha runs without a valid datastore, so a mistake there must not make its host a node. */
+function validDatastore(config: FelixConfig, env: Env): DatastoreConfig | undefined {
   try {
-    const datastore = datastoreOf(values, env);
-    const isStandalone = origins.has("Standalone") ? values.Standalone : !isKubernetesNode(values, datastore, env);
-    if (!isStandalone) return {};
-    return {
-      Standalone: "true",
-      ...(datastore.type !== "kubernetes" && { DatastoreType: datastore.type }),
-      FailsafeInboundHostPorts: withTcpPorts(STANDALONE_FAILSAFE_PORTS.inbound, sshPorts()),
-      FailsafeOutboundHostPorts: withTcpPorts(STANDALONE_FAILSAFE_PORTS.outbound, serverPorts(values, datastore)),
-    };
+    return datastoreOf(config, env);
   } catch {
-    // The agent reports an invalid datastore or address when it chooses its source.
-    return {};
+    return undefined;
   }
 }
 
-function isKubernetesNode(config: FelixConfig, datastore: DatastoreConfig, env: Env): boolean {
-  if (config.TyphaK8sServiceName !== "") return true;
-  if (datastore.type === "file") return false;
+function isKubernetesNode(config: FelixConfig, datastore: DatastoreConfig | undefined, env: Env): boolean {
+  const type = config.DatastoreType || env["CALICO_DATASTORE_TYPE"] || env["DATASTORE_TYPE"];
+  if (config.TyphaK8sServiceName !== "" || type === "kubernetes") return true;
+  if (datastore?.type === "file") return false;
   if (env["KUBERNETES_SERVICE_HOST"]) return true;
-  if (datastore.type === "etcdv3") return false;
+  if (type || datastore?.type === "etcdv3") return false;
   // Kubernetes is the default datastore, so beside Typha it takes a setting to show that there is a cluster.
   const isNamed = Object.entries(env).some(([name, value]) => CLUSTER_VARIABLES.test(name) && Boolean(value));
-  return isNamed || config.DatastoreType !== "" || config.TyphaAddr === "";
+  return isNamed || config.TyphaAddr === "";
 }
 
 /** Returns the ports of the fleet's servers. A policy that closed them could not be corrected, nor its denials seen. */
-function serverPorts({ ManagerAddr, TyphaAddr }: FelixConfig, datastore: DatastoreConfig): number[] {
-  const portsOf = (addresses: string): number[] =>
-    addresses === "" ? [] : parseServerAddresses(addresses).map(({ port }) => port);
-  const source = [...portsOf(TyphaAddr), ...(datastore.type === "etcdv3" ? etcdPorts(datastore) : [])];
+function serverPorts({ ManagerAddr, TyphaAddr }: FelixConfig, datastore: DatastoreConfig | undefined): number[] {
+  const source = [...portsOf(TyphaAddr), ...(datastore?.type === "etcdv3" ? etcdPorts(datastore) : [])];
   if (source.length === 0) return [];
   const isManagerBesideTypha = ManagerAddr === "" && TyphaAddr !== "";
   return [...source, ...(isManagerBesideTypha ? [UPLOAD_PORT] : portsOf(ManagerAddr))];
+}
+
+function portsOf(addresses: string): number[] {
+  try {
+    return parseServerAddresses(addresses).map(({ port }) => port);
+  } catch {
+    // The setting is empty, or its client reports it.
+    return [];
+  }
 }
 
 function withTcpPorts(list: string, ports: readonly number[]): string {

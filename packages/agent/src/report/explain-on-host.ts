@@ -9,6 +9,7 @@ import {
   FlowError,
   type FlowTargets,
   type FlowText,
+  isHostToItself,
   knownEnds,
   parseFlow,
   Services,
@@ -70,7 +71,8 @@ export function explainOnHost(text: FlowText, host: ExplainedHost): HostExplanat
     );
     const verdict = withRejections(explained, state, parsed.flow, rejected.list(), lookups);
     const hosts = settings.Standalone ? (verdict.hosts ?? []) : undefined;
-    if (hosts?.length === 0 && !verdict.ingress && !verdict.egress && unprotected.length === 0)
+    const isUnplaced = hosts?.length === 0 && !verdict.ingress && !verdict.egress;
+    if (isUnplaced && unprotected.length === 0 && !isHostToItself(state, parsed.flow))
       return {
         problem: `Neither ${String(text.from)} nor ${String(text.to)} is an address of an interface that has a HostEndpoint. Use node:${settings.FelixHostname} for this host and its published ports`,
       };

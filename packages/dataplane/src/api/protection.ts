@@ -50,7 +50,7 @@ export const PROTECTION_PROBLEM_KINDS = [
   "UnprotectedHost",
   /**
    * A HostEndpoint protects nothing. Its `interfaceName` does not exist, or no interface has one of its `expectedIPs`.
-   * Or its interface is a port of a bridge or bond, or has no address while another interface has the expected one. A
+   * Or its interface is a dummy or a port of a bridge or bond, or has no address while another interface has the expected one. A
    * standalone host also reports a second HostEndpoint for one interface. Remedy: Correct the HostEndpoint.
    */
   "UnmatchedHostEndpoint",

@@ -117,6 +117,29 @@ test("a syncer validates only the latest version of an object that it holds, and
   assert.equal(s.syncer.throttledPaths().size, 0);
 });
 
+test("a Tier's deletion does not overtake the throttled deletions of policies", async () => {
+  const s = await start();
+  const apiVersion = "projectcalico.org/v3";
+  const tier = { apiVersion, kind: "Tier", metadata: { name: "audit" }, spec: { defaultAction: "Pass" } };
+  const member = {
+    apiVersion,
+    kind: "NetworkPolicy",
+    metadata: { name: "a", namespace: "guest" },
+    spec: { tier: "audit" },
+  };
+  for (const resource of [tier, member]) s.put(resource);
+  await s.exhaust();
+  s.remove(member);
+  await s.advance(0);
+  assert.equal(s.syncer.throttledPaths("deletions").size, 1);
+  s.remove(tier);
+  await s.advance(0);
+  assert.deepEqual(
+    s.take().flatMap((line) => / (a|audit) /.exec(line)?.[1] ?? []),
+    ["a", "audit"],
+  );
+});
+
 test("a syncer keeps throttling objects that fit in the queue only compressed, and reads their original bytes", async () => {
   const s = await start();
   await s.exhaust();

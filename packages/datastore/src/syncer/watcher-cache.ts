@@ -400,6 +400,7 @@ export class WatcherCache {
     try {
       for (let events = await stream.next(); events !== undefined; events = await stream.next()) {
         if (events.some(isFromServer)) this.#onResponse();
+        if (this.kind === "Tier" && events.some(({ type }) => type === "deleted")) this.#deliverThrottledPolicies();
         try {
           for (const event of events) {
             const revision = this.#applyEvent(event);
@@ -419,6 +420,12 @@ export class WatcherCache {
     if (!this.restores.needsList && !stream.wasDisconnected?.()) this.health.onWatchWorks();
     const isShort = state === initial && !signal.aborted && clock.monotonicMs() - startMs < SHORT_WATCH_MS;
     return isShort ? this.#onShortWatch(state) : state;
+  }
+
+  /** A policy without its tier denies by default, so a Tier's deletion must not overtake those of its policies. */
+  #deliverThrottledPolicies(): void {
+    for (const peer of this.#options.peers.filter(({ kind }) => kind.endsWith("NetworkPolicy")))
+      for (const { deliver } of peer.#queue.drain()) deliver();
   }
 
   /** Passes a watch event to the queue. Returns the revision to resume from, or undefined if a relist is needed. */

@@ -18,7 +18,7 @@ export type {
   SideVerdict,
 } from "./flow/flow.ts";
 export { nodeEndsText } from "./flow/node-ends-text.ts";
-export { podsOfFlow } from "./flow/packet.ts";
+export { isHostToItself, podsOfFlow } from "./flow/packet.ts";
 export { ruleListOf } from "./flow/flow.ts";
 export { builtInDrop, builtInMatches, dropSettingsKey } from "./flow/built-in.ts";
 export { hostEndpointNode, hostEndpointsOf, isNodeAddress, type ResolvedEnd } from "./flow/host-endpoints.ts";

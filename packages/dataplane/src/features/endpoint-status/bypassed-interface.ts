@@ -10,8 +10,8 @@ import { withExpectedAddress } from "../policy/managers/host-endpoint-match.ts";
 export interface Bypass {
   /** Completes the sentence "The policy is not enforced, because ...". */
   readonly cause: string;
-  /** The interface on which the IP hooks see the endpoint's traffic. */
-  readonly seenOn: string;
+  /** The interface on which the IP hooks see the endpoint's traffic, if that is known. */
+  readonly seenOn?: string;
 }
 
 /** Returns why the IP hooks do not see an endpoint's traffic on `link`, or undefined if they do. */
@@ -20,6 +20,7 @@ export function findBypass(
   link: Interface,
   interfaces: Interfaces,
 ): Bypass | undefined {
+  if (link.isDummy === true) return { cause: `no packet arrives on the dummy interface ${link.name}` };
   const others = [...interfaces.all()].filter((other) => other !== link && transmits(other));
   const [holder] = withExpectedAddress(endpoint, others);
   const master = interfaces.byIndex(link.master ?? 0);

@@ -11,7 +11,7 @@ import { isWorkloadInterface } from "../../kernel/interface-names.ts";
 import { enabledFamilies } from "../../kernel/kernel-support.ts";
 import { transmits } from "../../kernel/uplinks.ts";
 import type { BootGuard } from "../policy/boot-guard.ts";
-import { interfacesOf } from "../policy/managers/host-endpoint-match.ts";
+import { interfacesOf, withExpectedAddress } from "../policy/managers/host-endpoint-match.ts";
 import type { HostEndpointsManager } from "../policy/managers/host-endpoints-manager.ts";
 import { decidesEveryPacket } from "../policy/unconditional-rule.ts";
 import { FORWARDING } from "../sysctls/host-sysctls.ts";
@@ -73,7 +73,7 @@ export class HostCheck implements Reconciler {
     const { config } = this.#host;
     const { endpoints } = this.#hostEndpoints;
     this.#forwarding = this.#readForwarding();
-    // An agent that is given only Typha's address could also be that of a node without pods.
+    // Only a configured datastore proves that this is no idle node: Typha's address alone could be a cluster's.
     const needsEndpoint = this.#isPlainHost && config.DatastoreType !== "";
     protection.problems =
       endpoints.size === 0 && needsEndpoint
@@ -127,20 +127,24 @@ export class HostCheck implements Reconciler {
       const message = `The policy of HostEndpoint ${id} is not enforced, because ${cause}`;
       return { kind: "UnmatchedHostEndpoint", subject: id, message, remedy };
     };
+    const chooseInterface = (): string =>
+      `Set its spec.interfaceName to one of this host's interfaces: ${this.#interfaceNames()}`;
     if (names.length === 0) {
       const addresses = [...endpoint.expected_ipv4_addrs, ...endpoint.expected_ipv6_addrs].join(" or ");
+      const isOnLoopback = withExpectedAddress(endpoint, [...interfaces.all()]).length > 0;
       return unmatched(
         endpoint.name === ""
-          ? `no interface has the address ${addresses}`
+          ? `no interface has the address ${addresses}${isOnLoopback ? ", except loopback" : ""}`
           : `interface ${endpoint.name} does not exist`,
-        `Set its spec.interfaceName to one of this host's interfaces: ${this.#interfaceNames()}`,
+        chooseInterface(),
       );
     }
     const links = names.flatMap((name) => interfaces.get(name) ?? []);
     const bypasses = links.flatMap((link) => findBypass(endpoint, link, interfaces) ?? []);
     const bypass = bypasses.length === links.length ? bypasses[0] : undefined;
-    if (bypass !== undefined)
+    if (bypass?.seenOn !== undefined)
       return unmatched(bypass.cause, `Set its spec.interfaceName to ${bypass.seenOn}, which has that traffic`);
+    if (bypass !== undefined) return unmatched(bypass.cause, chooseInterface());
     if (!this.#isPlainHost) return undefined;
     const owners = names.map((name) => (isWildcard ? wildcard : byInterface.get(name)));
     if (!owners.includes(id))

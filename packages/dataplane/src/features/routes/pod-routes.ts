@@ -47,7 +47,8 @@ export class PodRoutes implements Reconciler {
   }
 
   onRouteEvent(event: RouteChange | AddressRemoval): boolean {
-    if (event.kind === "route") return false;
+    const isAddition = event.kind === "route";
+    if (isAddition) return false;
     const { device = 0 } = event.kind === "address-removed" ? event.address : event.route;
     const link = this.#host.interfaces.byIndex(device);
     // A veth that is down or gone belongs to a pod that is stopping, and the apply would be wasted.

@@ -31,7 +31,7 @@ const STARTUP = settings(
     },
     Standalone: {
       type: bool(),
-      doc: "Whether this is a [host outside Kubernetes](../how-to/standalone-host.md), which has fewer failsafe ports and needs a HostEndpoint. It is detected: a host is a node if it has a kubeconfig, `TyphaK8sServiceName` or the Kubernetes datastore, or if the agent runs in a pod. With the file datastore, only `TyphaK8sServiceName` counts.",
+      doc: "Whether this is a [host outside Kubernetes](../how-to/standalone-host.md), which has fewer failsafe ports and needs a HostEndpoint. The default is false with `TyphaK8sServiceName` or the Kubernetes datastore, and in a pod unless the datastore is a directory. Beside `TyphaAddr`, Kubernetes counts as the datastore only if `DATASTORE_TYPE` or `KUBECONFIG` says so.",
     },
     TyphaAddr: {
       type: authorities(),

@@ -230,6 +230,14 @@ const cases: readonly [
     { ...OWN, nodes: ["a"] },
   ],
   [
+    "a rollout to named nodes without a list of replicas",
+    [matching(OK)],
+    "DiscoveryFailed",
+    true,
+    { discoveryError: "HTTP 503" },
+    { ...OWN, nodes: ["a"] },
+  ],
+  [
     "a rollout to a node that a silent replica may serve",
     [matching(OK), DOWN],
     "AgentsUnknown TyphaUnreachable",

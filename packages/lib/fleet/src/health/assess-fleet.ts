@@ -123,7 +123,7 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
   const all = [
     // These come first, because they cause other problems.
     ...missingObjects(states, scope),
-    ...discoveryProblems(facts),
+    ...discoveryProblems(facts, needsEveryReplica),
     ...replicas.flatMap((replica) => replicaProblems(replica, hasReadyReplica, needsEveryReplica)),
     ...(rejected.length > 0 ? [clientsRejected(rejected)] : []),
     ...certificateProblems(certificates, nowMs),
@@ -254,7 +254,10 @@ function missingObjects(states: readonly PeerState[], scope: HealthScope): Fleet
  * @problem DiscoveryFailed Typha cannot list its replicas. Remedy: Let it list EndpointSlices, or set `TYPHA_PEERS`.
  * @problem NodesUnknown Typha has not read the Nodes yet. Remedy: Check its access to the datastore.
  */
-function discoveryProblems({ replicas, discoveryError, nodes, cluster }: FleetFacts): FleetProblem[] {
+function discoveryProblems(
+  { replicas, discoveryError, nodes, cluster }: FleetFacts,
+  needsEveryReplica: boolean,
+): FleetProblem[] {
   if (replicas.length === 0) {
     let remedy = "Check that Typha is running. On its host, run systemctl status bulrush-typha";
     if (cluster?.readyTyphas === 0)
@@ -267,7 +270,8 @@ function discoveryProblems({ replicas, discoveryError, nodes, cluster }: FleetFa
   if (discoveryError !== undefined) {
     const remedy =
       "Check that the Service selects Typha's pods and that Typha can list its EndpointSlices, or check TYPHA_PEERS";
-    problems.push(error("DiscoveryFailed", "Typha", `Cannot list the Typha replicas: ${discoveryError}`, remedy));
+    const message = `Cannot list the Typha replicas: ${discoveryError}`;
+    problems.push((needsEveryReplica ? error : warning)("DiscoveryFailed", "Typha", message, remedy));
   }
   if (nodes === undefined) {
     const message = "Cannot check for missing agents: this Typha has not read the Nodes yet";

@@ -11,6 +11,9 @@ import {
   hostWithAddress,
   type ResolvedEnd,
 } from "./host-endpoints.ts";
+import { inNets } from "./net-list.ts";
+
+const LOOPBACK_NETS = ["127.0.0.0/8", "::1/128"];
 
 const ICMP = 1;
 const ICMP_V6 = 58;
@@ -60,8 +63,9 @@ export function icmpProtocolFor(ipVersion: 4 | 6): number {
  * @throws FlowError if the flow is malformed or names an unknown endpoint.
  */
 export function resolveFlow(state: DataplaneState, flow: Flow): ResolvedFlow {
-  const source = resolveEnd(state, flow.source);
-  const destination = resolveEnd(state, flow.destination);
+  const given = { source: resolveEnd(state, flow.source), destination: resolveEnd(state, flow.destination) };
+  const source = onSameHost(given.source, given.destination);
+  const destination = onSameHost(given.destination, given.source);
   const from = endAddresses(state, source);
   const to = endAddresses(state, destination);
   // A domain name is assumed to have an address of each version that the source has.
@@ -172,4 +176,21 @@ function unknownEndpointError(message: string, name: string): FlowError {
 
 function invalidFlowError(message: string): FlowError {
   return new FlowError(message, { code: "FLOW_INVALID" });
+}
+
+/** A loopback address belongs to the host at the other end of its flow. */
+function onSameHost(end: ResolvedEnd, other: ResolvedEnd): ResolvedEnd {
+  if (other.host === undefined || end.workload !== undefined || !isLoopbackEnd(end)) return end;
+  return { ...end, host: { name: other.host.name } };
+}
+
+function isLoopbackEnd({ address }: ResolvedEnd): boolean {
+  return inNets(LOOPBACK_NETS, address);
+}
+
+/** Returns whether a flow runs from a host to itself. */
+export function isHostToItself(state: DataplaneState, flow: Flow): boolean {
+  const { source, destination } = resolveFlow(state, flow);
+  if (source.host === undefined) return isLoopbackEnd(source) && isLoopbackEnd(destination);
+  return source.host.name === destination.host?.name;
 }

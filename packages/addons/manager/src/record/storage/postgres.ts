@@ -1,6 +1,6 @@
 /** Connects to PostgreSQL. A URL means what it means to psql, except that every `sslmode` with TLS verifies the server. */
 import { hasCode, messageOf } from "@bulrush/base";
-import { createTlsContext, type TlsContextOptions } from "@bulrush/base/tls";
+import { createTlsContext, type TlsContextOptions, withoutNodeAdvice } from "@bulrush/base/tls";
 import { CompiledQuery, type Dialect, PostgresDialect } from "kysely";
 import type { ClientConfig, Pool, PoolClient } from "pg";
 
@@ -19,7 +19,9 @@ export async function postgresDialect(url: string, role: "writer" | "reader"): P
   // Without a mode the driver sends plain text, whereas libpq first tries TLS, without verification.
   const encrypted = (await triesTls(url)) ? await createPool(url, { ssl: { rejectUnauthorized: false } }) : undefined;
   const connect = (): Promise<PoolClient> =>
-    encrypted === undefined ? asWritten.connect().catch(explainUnknownCa) : connectPreferringTls(encrypted, asWritten);
+    encrypted === undefined
+      ? asWritten.connect().catch(explainVerification)
+      : connectPreferringTls(encrypted, asWritten);
   const end = async (): Promise<void> => void (await Promise.all([asWritten.end(), encrypted?.end()]));
 
   // A frozen replica must not keep the writers' lock, nor an abandoned query run on.
@@ -51,7 +53,7 @@ async function createPool(url: string, overrides: ClientConfig): Promise<Pool> {
 
 /** Returns true if nothing says whether to use TLS, and the server is not behind a Unix socket. */
 async function triesTls(url: string): Promise<boolean> {
-  if (/[?&]ssl\w*=/.test(url) || process.env["PGSSLMODE"]) return false;
+  if (/[?&]ssl\w*=[^&]/.test(url) || process.env["PGSSLMODE"]) return false;
   const { parse } = await import("pg-connection-string");
   return parse(url).host?.startsWith("/") !== true;
 }
@@ -67,11 +69,14 @@ async function connectPreferringTls(encrypted: Pool, plain: Pool): Promise<PoolC
   }
 }
 
-function explainUnknownCa(cause: unknown): never {
-  if (!UNKNOWN_CA.test((cause as NodeJS.ErrnoException).code ?? "")) throw cause;
-  const remedy =
-    "Unlike psql, the manager verifies the server with this sslmode. Add sslrootcert=FILE with its CA to the URL";
-  throw new Error(`${messageOf(cause)}. ${remedy}`, { cause });
+function explainVerification(cause: unknown): never {
+  const { code = "" } = cause as NodeJS.ErrnoException;
+  const remedy = UNKNOWN_CA.test(code)
+    ? "Add sslrootcert=FILE with its CA to the URL"
+    : "Use a name that its certificate has in the URL, with its CA in sslrootcert";
+  if (!UNKNOWN_CA.test(code) && code !== "ERR_TLS_CERT_ALTNAME_INVALID") throw cause;
+  const message = withoutNodeAdvice(messageOf(cause));
+  throw new Error(`${message}. Unlike psql, the manager verifies the server with this sslmode. ${remedy}`, { cause });
 }
 
 /** Replaces the TLS context that the driver would build from `sslrootcert`, `sslcert` and `sslkey`. */

@@ -3,6 +3,7 @@ import { canonicalAddress } from "@bulrush/ip";
 import type { DataplaneHostEndpoint } from "@bulrush/proto";
 import { isValidInterfaceName } from "../../../kernel/interface-names.ts";
 import type { Interface } from "../../../kernel/interfaces.ts";
+import { LOOPBACK } from "../../../kernel/uplinks.ts";
 
 /** The assignment of host endpoints to interfaces. */
 export interface InterfaceAssignment {
@@ -39,7 +40,7 @@ export function matchHostEndpoints(
   }
   for (const [name, id] of previous) {
     const endpoint = endpoints.get(id);
-    if (endpoint?.name !== "" || byInterface.has(name) || !isValidInterfaceName(name)) continue;
+    if (endpoint?.name !== "" || byInterface.has(name) || !isValidInterfaceName(name) || name === LOOPBACK) continue;
     if (interfacesOf(endpoint, sortedInterfaces).length === 0) byInterface.set(name, id);
   }
   return { byInterface, wildcard };
@@ -47,7 +48,11 @@ export function matchHostEndpoints(
 
 /** Returns the name of the endpoint's interface, or else those of the interfaces that have one of its expected addresses. */
 export function interfacesOf(endpoint: DataplaneHostEndpoint, interfaces: readonly Interface[]): string[] {
-  if (endpoint.name === "") return withExpectedAddress(endpoint, interfaces).map(({ name }) => name);
+  if (endpoint.name === "") {
+    const names = withExpectedAddress(endpoint, interfaces).map(({ name }) => name);
+    // Packets to an address on loopback arrive elsewhere, so rules there would only cut the host off from itself.
+    return names.filter((name) => name !== LOOPBACK);
+  }
   // Rules compare only an interface's primary name.
   const link = interfaces.find(({ altNames }) => altNames?.includes(endpoint.name));
   return [link?.name ?? endpoint.name];
