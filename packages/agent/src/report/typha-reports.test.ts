@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { Rejection } from "@bulrush/calc";
 import { NOT_ASSESSED, type PodNotice } from "@bulrush/dataplane";
 import { decodeClientMessage, encodeMessage, type NodeReport } from "@bulrush/proto";
+import { POD_NOTICE_KINDS } from "@bulrush/dataplane";
 import { nodeReport } from "./typha-reports.ts";
 
 function assertAccepted(report: NodeReport): void {
@@ -66,4 +67,15 @@ test("a server accepts notices of any size beside any number of problems and rej
 test("nodeReport() lists kept connections however many pods are blocked", () => {
   const report = nodeReport(false, NOT_ASSESSED, [], [...notices("BlockedPod", 30), ...notices("ConnectionsKept", 1)]);
   assert.equal(report.notices?.listed.at(-1)?.kind, "ConnectionsKept");
+});
+
+test("every kind of the dataplane's notices reaches Typha", () => {
+  for (const kind of POD_NOTICE_KINDS) {
+    const notice = { kind, subject: "shop/web", message: "Message", remedy: "Remedy" };
+    const { notices } = nodeReport(true, { workloads: 1, problems: [] }, [], [notice], "");
+    assert.deepEqual(
+      notices?.listed.map((listed) => listed.kind),
+      [kind],
+    );
+  }
 });

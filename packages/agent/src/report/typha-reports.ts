@@ -25,6 +25,7 @@ const LISTED_KINDS = [
   "DomainNamesIgnored",
   "MarkOverlap",
   "MissingKernelFeature",
+  "NodeFailsafePorts",
   "UnknownPod",
 ];
 /** Notices of each kind in `LISTED_KINDS` in a report to Typha. BlockedPod notices are not subject to this limit. */

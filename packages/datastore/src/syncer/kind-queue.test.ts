@@ -134,10 +134,8 @@ test("a Tier's deletion does not overtake the throttled deletions of policies", 
   assert.equal(s.syncer.throttledPaths("deletions").size, 1);
   s.remove(tier);
   await s.advance(0);
-  assert.deepEqual(
-    s.take().flatMap((line) => / (a|audit) /.exec(line)?.[1] ?? []),
-    ["a", "audit"],
-  );
+  // The path of a Tier ends in "metadata".
+  assert.deepEqual(s.take(), ["deleted a", "deleted metadata"]);
 });
 
 test("a syncer keeps throttling objects that fit in the queue only compressed, and reads their original bytes", async () => {
