@@ -221,10 +221,10 @@ labTests(import.meta.filename, () => {
     await expectProblem("UnmatchedHostEndpoint", /eth0 is a port of br0.*interfaceName to br0/s);
     assert.match((await ctl("status")).out, /web-1-eth0 on eth0 \(not enforced\)/);
     assert.match((await ctl("explain --from 192.0.2.2 --to node:web-1 --port 3306")).out, /^unprotected/);
-    writeFileSync(FILE, GUIDE.replace("interfaceName: eth0", "interfaceName: ens3"));
-    await expectProblem("UnmatchedHostEndpoint", /this host's interfaces: br0, eth1, \W+ for all/);
     await enforce(GUIDE.replace("interfaceName: eth0", "interfaceName: br0"));
     await expectOpen([80, 443, 2222]);
+    writeFileSync(FILE, GUIDE.replace("interfaceName: eth0", "interfaceName: ens3"));
+    await expectProblem("UnmatchedHostEndpoint", /this host's interfaces: br0, eth1, \W+ for all/);
   });
 
   test("an endpoint is reported if another interface has its address, unless that is loopback", async (t) => {
