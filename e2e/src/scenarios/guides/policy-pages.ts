@@ -127,11 +127,7 @@ export async function protectNodes(reader: Reader): Promise<void> {
   const [controllers = "", workers = ""] = page.matchAll(/```yaml\n([^]*?) *```/g).map(([, text]) => text);
   writeFileSync(join(reader.directory, "controllers.yaml"), controllers);
   writeFileSync(join(reader.directory, "workers.yaml"), workers.replace("192.0.2.0/24", "192.168.77.1/32"));
-  const pods = [
-    "--namespace=kube-system",
-    "--selector=app.kubernetes.io/name=bulrush",
-    "--field-selector=status.phase=Running",
-  ];
+  const pods = ["--namespace=kube-system", "--selector=k8s-app in (calico-typha,bulrush-manager,bulrush-agent)"];
   const readiness = "{range .items[*]}{.metadata.name} {.status.conditions[?(@.type=='Ready')]} {..restartCount}{end}";
   const before = await cluster.kubectl("get", "pods", ...pods, `--output=jsonpath=${readiness}`);
   await reader.shell(`kubectl label nodes --all node-restriction.kubernetes.io/role=worker
