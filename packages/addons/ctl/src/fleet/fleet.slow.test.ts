@@ -191,7 +191,9 @@ test("a token for the cluster is not sent to the default local port", async (t) 
 test("on a Typha's host, status and wait do not mistake that replica for the fleet", async (t) => {
   const other = await runTypha(t, CLUSTER, {}, "other");
   const own = await runTypha(t, CLUSTER, { TYPHA_PEERS: `${other.addr},127.0.0.1:1` });
-  other.connectAgent("node-b");
+  other.connectAgent("node-a");
+  // This agent never acknowledges.
+  other.connectAgent("node-b", true);
   await runUntil(["status", "--clients", "--admin", other.admin], ({ out }) => out.includes("node-b"));
   const run = (...argv: string[]) =>
     runCli(argv, "", {
@@ -207,6 +209,8 @@ test("on a Typha's host, status and wait do not mistake that replica for the fle
   assert.match(waited.err, /warning: TyphaUnreachable/);
   assert.match(waited.err, /error: ManifestsNotApplied: Not yet applied on node-b/);
   assert.equal(waited.code, 1);
+  const applied = await run("wait", "-f", own.directory, "--nodes", "node-a", "--timeout", "60");
+  assert.equal(applied.code, 0, applied.err);
 });
 
 test("wait compares the caches of the other replicas through the one that it can reach", async (t) => {
