@@ -68,7 +68,7 @@ kernelTests(import.meta.filename, () => {
     typha = Program.start({
       name: "bulrush-typha",
       logFile: join(directory, "typha.log"),
-      env: { ...store.typhaEnv, USE_POD_CIDR: "true", TYPHA_LOGFILEPATH: "none" },
+      env: { ...store.typhaEnv, USE_POD_CIDR: "true", TYPHA_SERVERHOST: "0.0.0.0" },
     });
   });
 
