@@ -261,7 +261,9 @@ kernelTests(import.meta.filename, () => {
   test("cleanup removes the files, the annotations and the condition", options, async () => {
     await remote.agent?.stop();
     assert.equal(await remote.startAgent("cleanup").exited, 0, remote.agent?.logTail());
-    for (const name of ["bin", "net.d"]) assert.deepEqual(readdirSync(join(remote.dir, name)), []);
+    assert.deepEqual(readdirSync(join(remote.dir, "net.d")), []);
+    // Some runtimes need the gate's executable to delete older pods.
+    assert.deepEqual(readdirSync(join(remote.dir, "bin")), ["bulrush-gate"]);
     assert.equal((await store.server.admin.get(remote.object)).metadata["annotations"], undefined);
     assert.deepEqual(await conditions(remote), { Ready: "True" });
   });
