@@ -11,6 +11,7 @@ export {
   isEnforcingAgent,
   omittedProblems,
 } from "./health/assess-fleet.ts";
+export { clientLagMs } from "./health/client-lag.ts";
 export { type Diagnosis, diagnose, type Finding, isOutage, outageEffect } from "./health/diagnose.ts";
 export { type PolicyStatus, RolloutAssessment } from "./health/assess-rollout.ts";
 export { canMoveTo, connectionLimit, limitOf, toleratedDifference } from "./limits/connection-limit.ts";

@@ -1,6 +1,6 @@
 import { compareStrings, messageOf, pluralize, printable } from "@bulrush/base";
 import { docsLink } from "@bulrush/base/docs";
-import { isOutage, outageEffect } from "@bulrush/fleet";
+import { clientLagMs, isOutage, outageEffect } from "@bulrush/fleet";
 import type { FleetClientsView, FleetProblem, FleetView } from "@bulrush/proto/admin";
 import { SOCKET_OPTION } from "../agent/agent-client.ts";
 import type { Arguments, Command } from "../cli/command.ts";
@@ -253,9 +253,8 @@ async function printClients(clients: FleetClientsView["clients"], format: TableF
     client.info,
     client.connectedAt,
     client.inSnapshot ? "snapshot" : String(client.sentSequence),
-    ...(client.appliedSequence === null
-      ? ["-", `${client.lagMs} ms`]
-      : [String(client.appliedSequence), `${client.unappliedMs} ms`]),
+    String(client.appliedSequence ?? "-"),
+    `${clientLagMs(client)} ms`,
   ]);
   await io.out.write("\n");
   await printTable(io, format, CLIENTS, rows);
