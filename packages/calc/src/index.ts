@@ -19,4 +19,4 @@ export { addressOfNet, hostNets, workloadNets } from "./sets/nets.ts";
 export { isSameUid } from "./graph/address-releases.ts";
 export type { WorkloadKV } from "./scope/peer-grouper.ts";
 export { ScopeIndex, type Subscription } from "./scope/scope-index.ts";
-export type { StreamPart } from "./scope/topics.ts";
+export type { StreamPart, Subscriber } from "./scope/topics.ts";

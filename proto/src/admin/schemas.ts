@@ -28,6 +28,13 @@ export const client = v.object({
   ),
   lagMs: doc(count, "Age of the oldest change not yet written to the socket."),
   duplicate: doc(v.boolean(), "Another connected client uses the same node name."),
+  scopeKeys: v.exactOptional(
+    doc(
+      count,
+      "Keys in the client's scope, or in the cache if it has none. A large replica reuses a count for some seconds.",
+    ),
+  ),
+  sentBytes: v.exactOptional(doc(count, "Bytes of the frames written to this connection, after compression.")),
 });
 export type ClientView = Infer<typeof client>;
 

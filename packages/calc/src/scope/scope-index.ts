@@ -108,8 +108,8 @@ export class ScopeIndex {
     return this.#stats.stats;
   }
 
-  /** The topics, for pruning and for leak checks. */
-  get topics(): Pick<Topics, "prune" | "pruneAtMs" | "size"> {
+  /** The topics, for pruning, counting and leak checks. */
+  get topics(): Pick<Topics, "countKeys" | "prune" | "pruneAtMs" | "size"> {
     return this.#topics;
   }
 

@@ -3,6 +3,7 @@ import { formatKey } from "@bulrush/model";
 import type { KV } from "@bulrush/proto";
 import { addToBag, type Bag, forEachIn, removeFromBag } from "../labels/bag.ts";
 import { Buckets, existingKvs } from "./buckets.ts";
+import { countKeys } from "./count-keys.ts";
 
 /** The number of keys from which the sizes of buckets, and of small and large topics, are derived. */
 const BUCKET_SIZE = 80;
@@ -119,6 +120,11 @@ export class Topics {
   /** Returns the topic with this name, if it is in use. */
   find(name: string): Topic | undefined {
     return this.#byName.get(name);
+  }
+
+  /** Returns the number of keys that each subscriber has. Takes time in proportion to the keys of all topics. */
+  countKeys(): ReadonlyMap<Subscriber, number> {
+    return countKeys(this.#byPath, (path) => this.#kvAt(path) !== undefined);
   }
 
   /**

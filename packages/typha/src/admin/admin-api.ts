@@ -45,7 +45,7 @@ export function addFleetRoutes(app: HttpApp, views: Pick<AdminApiOptions, "cache
 function addJsonRoutes(app: HttpApp, views: AdminApiOptions): void {
   app.route({ ...ROUTES.status, handler: views.status });
   app.route({ ...ROUTES.clients, handler: views.clients });
-  app.route({ ...ROUTES.state, handler: views.state });
+  app.route({ ...ROUTES.state, handler: () => views.state() });
   addFleetRoutes(app, views);
   // The OpenAPI document is rarely requested, so its libraries are loaded on demand.
   app.route({ ...ROUTES.openApi, handler: async () => (await import("./open-api.ts")).openApiDocument() });

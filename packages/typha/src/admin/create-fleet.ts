@@ -22,7 +22,7 @@ import { resolvePeers, type TyphaReplica } from "../rebalance/typha-endpoints.ts
 import type { PeerViews } from "../server/sync-endpoint.ts";
 import type { TlsFiles } from "../server/tls-material.ts";
 import type { AdminViews } from "./admin-api.ts";
-import { type Components, loadView, storedProblems } from "./views.ts";
+import { clientsView, type Components, loadView, storedProblems } from "./views.ts";
 
 interface FleetComponents extends Components {
   readonly config: TyphaConfig;
@@ -52,7 +52,7 @@ export function createFleet(components: FleetComponents): FleetParts {
   const propagation = server.propagation("felix");
   const load = () => ({ streams: server.sessions().length, limit: limitOf(loadView(components)) });
   const local = {
-    state(): PeerState {
+    state(isBrief = false): PeerState {
       const clientCertificates = server.sessions().flatMap(({ transport }) => transport.certificate ?? []);
       const certificates = certificateViews(components.tlsFiles(), clientCertificates);
       const ageMs = Math.round(maxOf(pipelines.map((pipeline) => pipeline.upstreamAgeMs())));
@@ -61,7 +61,7 @@ export function createFleet(components: FleetComponents): FleetParts {
       return {
         instance,
         report: { status: views.status(), ...load(), propagation: propagation.view(), certificates, ...history.view() },
-        clients: views.clients().clients,
+        clients: isBrief ? [] : views.clients().clients,
         rejected: server.rejectedClients(),
         objects: objectViews(storedProblems(components)),
         ...(missingObjects.length > 0 && { missingObjects }),
@@ -76,8 +76,7 @@ export function createFleet(components: FleetComponents): FleetParts {
     compare: (request: ReplicaCompareRequest) => (request.instance === instance ? views.compare(request) : undefined),
     rollout: (request: RolloutRequest): Rollout => ({
       ...felix.policies.view(request),
-      agents: views
-        .clients()
+      agents: clientsView(server, pipelines, clock.nowMs())
         .clients.filter(isEnforcingAgent)
         .map(({ hostname, appliedSequence, nodeReport }) => ({
           hostname,

@@ -40,7 +40,7 @@ export function adminViews(components: Components): AdminViews {
   const startedAt = new Date(clock.nowMs()).toISOString();
   return {
     status: () => statusView(components, startedAt),
-    clients: () => clientsView(server, pipelines, clock.nowMs()),
+    clients: () => clientsView(server, pipelines, clock.nowMs(), true),
     caches: () => ({
       caches: pipelines.map((pipeline) => cacheView(pipeline, server.propagation(pipeline.type).view())),
     }),
@@ -91,11 +91,16 @@ function problemLine(problem: Problem): string {
   return `${formatProblem(problem)}${sinceMs === undefined ? "" : ` (since ${formatTimestamp(sinceMs)})`}`;
 }
 
-/** Lists the connected clients, oldest first, each with the newest sequence number of its cache. */
+/**
+ * Lists the connected clients, oldest first, each with the newest sequence number of its cache.
+ *
+ * @param countsKeys Whether to include `scopeKeys`, which takes a pass over the keys of all scopes.
+ */
 export function clientsView(
   server: SyncServer,
   pipelines: readonly Pick<Pipeline, "type" | "cache">[],
   nowMs: number,
+  countsKeys = false,
 ): ClientsView {
   const caches = new Map(pipelines.map(({ type, cache }) => [type, cache]));
   return {
@@ -103,7 +108,10 @@ export function clientsView(
       .sessions()
       .flatMap((session) => {
         const cache = session.hello && caches.get(session.hello.syncer);
-        return (cache && clientView(session, cache, server.isDuplicate(session), nowMs)) ?? [];
+        const view = cache && clientView(session, cache, server.isDuplicate(session), nowMs);
+        if (view === undefined) return [];
+        const scopeKeys = countsKeys ? session.stream?.countKeys() : undefined;
+        return scopeKeys === undefined ? view : { ...view, scopeKeys };
       })
       // ISO 8601 timestamps of equal length sort chronologically.
       .toSorted((a, b) => compareStrings(a.connectedAt, b.connectedAt)),
@@ -141,6 +149,7 @@ function clientView(
     unappliedMs: Math.max(0, Math.round(nowMs - (unappliedSinceMs ?? nowMs))),
     lagMs: Math.round(progress.lagMs),
     duplicate,
+    sentBytes: stream.sentBytes,
   };
 }
 

@@ -32,7 +32,7 @@ export interface FleetOptions {
   /** Lists the replicas in any state, possibly including this one. May reject. */
   readonly listReplicas: (signal: AbortSignal) => Promise<readonly TyphaReplica[]>;
   /** Reads this replica's own state, without a request. */
-  readonly local: { readonly state: () => PeerState };
+  readonly local: { readonly state: (isBrief: boolean) => PeerState };
   /** Returns the Nodes that should run an agent, or undefined if they are unknown. */
   readonly nodes: () => readonly string[] | undefined;
   /** Returns the Nodes that have the startup taint, if any. */
@@ -45,6 +45,7 @@ const STATE_TTL_MS = 2000;
 const TIMEOUT_MS = 3000;
 /** Timeout of a comparison on another replica, which may have to hash a large network set. */
 const COMPARE_TIMEOUT_MS = 10_000;
+const BRIEF_STATE_PATH = `${ROUTES.peerState.url}?brief=true`;
 const FIRST_COPY_MS = 10_000;
 const COPY_INTERVAL_MS = 30_000;
 /** Addresses tried for one replica. Further ones are ignored. */
@@ -113,7 +114,7 @@ export class Fleet {
     for (let delayMs = FIRST_COPY_MS; ; delayMs = COPY_INTERVAL_MS) {
       await sleep(this.#options.clock, delayMs, signal).catch(() => undefined);
       if (signal.aborted) return;
-      await this.#readReplicas(`${ROUTES.peerState.url}?brief=true`);
+      await this.#readReplicas(BRIEF_STATE_PATH);
     }
   }
 
@@ -167,7 +168,10 @@ export class Fleet {
       return isNew;
     });
     return {
-      results: [{ name, address: this.#self?.address ?? null, value: local.state() }, ...distinct],
+      results: [
+        { name, address: this.#self?.address ?? null, value: local.state(path === BRIEF_STATE_PATH) },
+        ...distinct,
+      ],
       discoveryError,
     };
   }

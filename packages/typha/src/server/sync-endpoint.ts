@@ -42,7 +42,8 @@ export interface Refusal {
 
 /** The data that a replica serves to its peers. `compare` returns undefined for another process or an unknown syncer type. */
 export interface PeerViews {
-  readonly state: () => PeerState;
+  /** A brief state may omit the clients. */
+  readonly state: (isBrief?: boolean) => PeerState;
   readonly compare: (request: ReplicaCompareRequest) => Promise<CompareResponse> | undefined;
 }
 
@@ -269,7 +270,10 @@ export class SyncEndpoint {
       app.route({
         ...ROUTES.peerState,
         onRequest: requireReplica,
-        handler: ({ query }) => ({ ...peerViews.state(), ...(query.brief && { clients: [], objects: [] }) }),
+        handler: ({ query }) => ({
+          ...peerViews.state(Boolean(query.brief)),
+          ...(query.brief && { clients: [], objects: [] }),
+        }),
       });
       app.route({
         ...ROUTES.peerCompare,
