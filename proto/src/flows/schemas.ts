@@ -159,6 +159,9 @@ export const flowQuery = v.strictObject({
   node: v.exactOptional(doc(name, "Selects the flows whose latest connection in the period this node recorded.")),
   verdict: v.exactOptional(v.picklist(["allow", "deny", "staged-allow", "staged-deny", "log"])),
   policy: v.exactOptional(doc(name, "NAME, NAMESPACE/NAME or the whole ID.")),
+  bothEnds: v.exactOptional(
+    doc(v.boolean(), "Makes node and policy select whole connections, with the other end's flows."),
+  ),
   limit: v.exactOptional(doc(v.pipe(count, v.maxValue(100_000)), "Keeps the latest flows. The default is 10,000.")),
   timeline: v.exactOptional(doc(v.boolean(), "Adds each flow's counts by bucket.")),
 });

@@ -1,7 +1,7 @@
 import type { FleetView, ManagerStatus } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
-import { diagnoseConsole } from "./data/diagnosis.ts";
+import { diagnoseConsole, HasCurrentState } from "./data/diagnosis.ts";
 import { usePolled } from "./data/use-polled.ts";
 import { type Page, PAGES, routeHash, useRoute } from "./data/use-route.ts";
 import { ExplainPage } from "./pages/explain-page.tsx";
@@ -49,7 +49,7 @@ export function App(): JSX.Element {
       </main>
     );
   return (
-    <>
+    <HasCurrentState.Provider value={diagnosis.hasCurrentState}>
       <a class="skip" href="#main" onClick={skipToMain}>
         Skip to main content
       </a>
@@ -78,7 +78,7 @@ export function App(): JSX.Element {
         {page === "policies" && (isTenant ? <Isolation search="" /> : <PoliciesPage query={query} />)}
         {page === "explain" && <ExplainPage query={query} />}
       </main>
-    </>
+    </HasCurrentState.Provider>
   );
 }
 

@@ -2,7 +2,7 @@ import { isolationSummary, mostOpenFirst } from "@bulrush/fleet";
 import type { IsolationView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { formatCount, formatTime } from "../data/format.ts";
-import { usePolled } from "../data/use-polled.ts";
+import { currentValue, usePolled } from "../data/use-polled.ts";
 import { Pending } from "./pending.tsx";
 import { Table } from "./table.tsx";
 
@@ -13,7 +13,7 @@ const PAGE_SIZE = 10;
 /** Renders the isolated workloads of the namespaces whose names contain `search`, or nothing if there is none. */
 export function Isolation({ search }: { readonly search: string }): JSX.Element | null {
   const polled = usePolled<IsolationView>("/api/v1/isolation");
-  const { value } = polled;
+  const value = currentValue(polled);
   const namespaces = mostOpenFirst(value?.namespaces.filter(({ namespace }) => namespace.includes(search)) ?? []);
   if (search !== "" && namespaces.length === 0) return null;
   return (

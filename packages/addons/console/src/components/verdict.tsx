@@ -9,6 +9,7 @@ import {
 } from "@bulrush/verdict";
 import type { JSX } from "preact";
 import { formatPolicyKinds } from "../data/format.ts";
+import { currentValue } from "../data/use-polled.ts";
 import { routeHash } from "../data/use-route.ts";
 import type { FlowInput } from "../graph/flow-input.ts";
 import { useGraph } from "../graph/use-graph.ts";
@@ -17,10 +18,10 @@ import { GraphBar } from "./graph-bar.tsx";
 /** Renders the current verdict of a flow. Shows none while the manager cannot confirm it. */
 export function ExplanationView({ flow }: { readonly flow: FlowInput }): JSX.Element {
   const query = useGraph("explain", flow);
-  const result = query.error === undefined ? query.value?.result : undefined;
+  const result = currentValue(query)?.result;
   return (
     <>
-      <GraphBar query={query} />
+      <GraphBar query={{ ...query, atMs: undefined }} />
       <div aria-live="polite">
         {result?.ok === false && <p class="notice bad">{result.problem}</p>}
         {result?.ok === true && result.explanations.map((explanation, i) => <Verdict key={i} {...explanation} />)}

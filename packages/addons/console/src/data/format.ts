@@ -8,6 +8,11 @@ export function formatDuration(ms: number | null): string {
   return `${Math.floor(ms / 86_400_000)} d`;
 }
 
+/** Formats milliseconds for a chart's axis, on which whole minutes would give several ticks one label. */
+export function formatLatency(ms: number): string {
+  return ms < 1000 ? `${Math.round(ms)} ms` : `${formatCount(ms / 1000)} s`;
+}
+
 /** Formats a number with thousands separators and at most one decimal place, such as `12,345`. */
 export function formatCount(count: number): string {
   return count.toLocaleString("en-US", { maximumFractionDigits: 1 });

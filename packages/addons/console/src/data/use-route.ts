@@ -29,11 +29,12 @@ export function changedHash(changes: Readonly<Record<string, string>>): string {
 }
 
 export function useRoute(): PageRoute {
-  const [hash, setHash] = useState(location.hash);
+  const [, setHash] = useState(location.hash);
   useEffect(() => {
     const onHashChange = (): void => setHash(location.hash);
     window.addEventListener("hashchange", onHashChange);
     return () => window.removeEventListener("hashchange", onHashChange);
   }, []);
-  return parseRoute(hash);
+  // The event comes later than the change, so a render in between must not use the hash of the last event.
+  return parseRoute(location.hash);
 }

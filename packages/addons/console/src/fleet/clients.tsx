@@ -1,32 +1,29 @@
+import { clientLagMs } from "@bulrush/fleet";
 import type { FleetClientsView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
-import { useState } from "preact/hooks";
 import { NodeLink } from "../components/node-link.tsx";
 import { Pending } from "../components/pending.tsx";
+import { SearchInput } from "../components/search-input.tsx";
 import { Table } from "../components/table.tsx";
 import { formatCount, formatDuration } from "../data/format.ts";
-import { usePolled } from "../data/use-polled.ts";
+import { currentValue, usePolled } from "../data/use-polled.ts";
+import { useRoute } from "../data/use-route.ts";
 import { hasWords } from "../flows/use-flows.ts";
 
 /** Renders the clients of all reachable Typhas, those with the most lag first. */
 export function Clients(): JSX.Element {
   const polled = usePolled<FleetClientsView>("/api/v1/fleet/clients");
-  const [search, setSearch] = useState("");
-  const clients = polled.value?.clients ?? [];
+  const search = useRoute().query.get("search") ?? "";
+  const clients = currentValue(polled)?.clients ?? [];
   const matches = clients
     .filter((it) => hasWords([it.hostname, it.peer, it.typha, it.syncer, it.info, it.version].join(" "), search))
-    .sort((a, b) => b.lagMs - a.lagMs || a.hostname.localeCompare(b.hostname));
+    .sort((a, b) => clientLagMs(b) - clientLagMs(a) || a.hostname.localeCompare(b.hostname));
   return (
     <section>
       <h2>Clients</h2>
       <Pending polled={polled} what="the clients" />
       <div class="row bar">
-        <input
-          type="search"
-          aria-label="Search clients"
-          placeholder="Node, Typha or version"
-          onInput={({ currentTarget }) => setSearch(currentTarget.value)}
-        />
+        <SearchInput label="Search clients" placeholder="Node, Typha or version" />
         <span class="dim" aria-live="polite">
           {formatCount(matches.length)} of {formatCount(clients.length)}
         </span>
@@ -44,7 +41,10 @@ export function Clients(): JSX.Element {
               {client.version || "unknown"}
               <div class="dim small">{client.info}</div>
             </td>
-            <td>{client.inSnapshot ? "in snapshot" : formatDuration(client.lagMs)}</td>
+            <td>
+              {formatDuration(clientLagMs(client))}
+              {client.inSnapshot && <div class="dim small">in snapshot</div>}
+            </td>
             <td>{formatDuration(Math.max(0, Date.now() - Date.parse(client.connectedAt)))}</td>
           </tr>
         )}

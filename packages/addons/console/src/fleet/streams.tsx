@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import { Pending } from "../components/pending.tsx";
 import { Table } from "../components/table.tsx";
 import { formatCount, formatDuration } from "../data/format.ts";
-import { usePolled } from "../data/use-polled.ts";
+import { currentValue, usePolled } from "../data/use-polled.ts";
 
 const COLUMNS = ["Stream", "State", "Keys", "Last datastore response"];
 
@@ -14,7 +14,7 @@ export function Streams(): JSX.Element {
     <section>
       <h2>Streams</h2>
       <Pending polled={polled} what="the streams" />
-      <Table label="Streams" columns={COLUMNS} numeric={["Keys"]} items={polled.value?.caches ?? []}>
+      <Table label="Streams" columns={COLUMNS} numeric={["Keys"]} items={currentValue(polled)?.caches ?? []}>
         {({ syncer, status, keys, upstreamAgeMs, kinds }) => (
           <tr key={syncer}>
             <td>{syncer}</td>

@@ -1,7 +1,9 @@
 import {
   type Connection,
+  decidingFlow,
   type FlowDecision,
   type FlowPeer,
+  isFixed,
   lastingLabels,
   localEnd,
   peerName,
@@ -14,20 +16,12 @@ import { NodeLink } from "../components/node-link.tsx";
 import { useModule } from "../components/use-module.ts";
 import { DecisionView, PolicyLink } from "../components/verdict.tsx";
 import { formatPolicyKinds, formatQuantity, formatTime } from "../data/format.ts";
+import { currentValue } from "../data/use-polled.ts";
 import { routeHash } from "../data/use-route.ts";
 import { type FlowInput, flowInput } from "../graph/flow-input.ts";
 import { useGraph } from "../graph/use-graph.ts";
 import { DenialHistory } from "./denial-history.tsx";
-import {
-  decidingFlow,
-  endText,
-  isBlocked,
-  isFixed,
-  portText,
-  type TrafficStatus,
-  STATUSES,
-  statusOf,
-} from "./status.ts";
+import { endText, isBlocked, portText, type TrafficStatus, STATUSES, statusOf } from "./status.ts";
 
 const BASELINE_TIER = "kube-baseline";
 /** The order of every Kubernetes NetworkPolicy within the default tier. */
@@ -66,7 +60,12 @@ export function ConnectionDetails({ connection }: { readonly connection: Connect
       <p class="dim">{facts.filter(Boolean).join(", ")}</p>
       {status === "fixed" && <p>Was denied by {formatPolicyKinds(deciding.decision.by) || "an unknown cause"}.</p>}
       <DenialHistory flow={deciding} />
-      {status === "unanswered" && <p>No denial was recorded, but the destination never replied.</p>}
+      {status === "unanswered" &&
+        (latest.destination.kind === "hidden" ? (
+          <p>The destination never replied. This token cannot show whether its policy denied the connection.</p>
+        ) : (
+          <p>No denial was recorded, but the destination never replied.</p>
+        ))}
       {latest.unverified && <p class="text-warn">The manager cannot confirm that this node ran the workload.</p>}
       {(isStoppedAtSource ? [latest] : sides).map((flow) => (
         <Side key={flow.direction} flow={flow} />
@@ -126,7 +125,7 @@ function Side({ flow }: { readonly flow: RecordedFlow }): JSX.Element {
 
 /** The record has no decision for the destination of a flow that its source denied, but it may need a rule too. */
 function UnreachedSide({ flow }: { readonly flow: RecordedFlow }): JSX.Element {
-  const result = useGraph("explain", toInput(flow)).value?.result;
+  const result = currentValue(useGraph("explain", toInput(flow)))?.result;
   const side = result?.ok ? result.explanations[0]?.verdict.ingress : undefined;
   if (side === undefined) return <p class="dim">The destination's ingress policy must also allow it.</p>;
   const decision = { ...side, by: decidedBy(side, "ingress") };

@@ -5,6 +5,7 @@ import { useMemo, useRef } from "preact/hooks";
 import { NodeLink } from "../components/node-link.tsx";
 import { PagedList } from "../components/paged.tsx";
 import { Pending } from "../components/pending.tsx";
+import { SearchInput } from "../components/search-input.tsx";
 import { formatCount, formatMinute, formatQuantity, formatTime } from "../data/format.ts";
 import { changedHash } from "../data/use-route.ts";
 import { STATUSES } from "./status.ts";
@@ -26,7 +27,7 @@ function set(changes: Readonly<Record<string, string>>): void {
 
 /** Renders the controls for the URL parameters of `useFlows`, and the period and gaps of the result. */
 export function FlowFilters({ query, flows, known = [], children }: Props): JSX.Element {
-  const { namespace = ALL_NAMESPACES, since = "", verdict = "", search = "" } = Object.fromEntries(query);
+  const { namespace = ALL_NAMESPACES, since = "", verdict = "" } = Object.fromEntries(query);
   // Selecting a namespace must not remove the other choices.
   const seen = useRef(new Set<string>()).current;
   const namespaces = useMemo(() => {
@@ -75,13 +76,7 @@ export function FlowFilters({ query, flows, known = [], children }: Props): JSX.
             </option>
           ))}
         </select>
-        <input
-          type="search"
-          aria-label="Search"
-          placeholder="Name, address, port or policy"
-          value={search}
-          onInput={({ currentTarget }) => set({ search: currentTarget.value })}
-        />
+        <SearchInput label="Search" placeholder="Name, address, port or policy" />
         <Toggle query={query} name="routine">
           Scrapers, probes and DNS{flows.hidden > 0 && <span class="dim"> ({formatCount(flows.hidden)})</span>}
         </Toggle>
@@ -108,7 +103,7 @@ export function FlowFilters({ query, flows, known = [], children }: Props): JSX.
           </span>
         ))}
       </div>
-      <Pending polled={flows} what="the flows" />
+      <Pending polled={flows} what="the flows" showsLast />
       {flows.value &&
         whyIncomplete({ ...flows.value, gaps: [] }).map((reason) => (
           <p key={reason} class="notice warn small">

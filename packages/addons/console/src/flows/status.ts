@@ -1,4 +1,4 @@
-import { type Connection, endName, isRoutineDrop, peerName, type RecordedFlow } from "@bulrush/proto/flows";
+import { type Connection, endName, isRoutineDrop, outcomeOf, peerName, type RecordedFlow } from "@bulrush/proto/flows";
 
 /** The states of traffic, most urgent first. The mark tells them apart without color. */
 export const STATUSES = {
@@ -13,50 +13,18 @@ export const STATUSES = {
 export type TrafficStatus = keyof typeof STATUSES;
 
 const ORDER = Object.keys(STATUSES);
-/** A denial without an attempt for this long is idle, as in `FlowDenial`. */
-const IDLE_MS = 300_000;
 
 export function byUrgency(a: { readonly status: TrafficStatus }, b: { readonly status: TrafficStatus }): number {
   return ORDER.indexOf(a.status) - ORDER.indexOf(b.status);
 }
 
-/** Returns the flow that gives a connection its status: a standing denial, a staged one, a fixed one, or the latest. */
-export function decidingFlow({ latest, sides, flows, answered }: Connection): RecordedFlow {
-  if (isDenied(latest) && !isFixed(latest)) return latest;
-  const staged = sides.find(isStagedDenial);
-  if (staged !== undefined) return staged;
-  // A connection that both ends now allow, but that still gets no reply, must not look repaired.
-  if (answered === 0 && !sides.some(isDenied)) return latest;
-  return flows.find((flow) => isDenied(flow) && isFixed(flow)) ?? latest;
-}
-
-/** Returns the status of a connection. A denial has its current status, even if an earlier period is selected. */
 export function statusOf(connection: Connection): TrafficStatus {
-  const flow = decidingFlow(connection);
-  if (isDenied(flow)) {
-    // A large answer has the state of only its first denials.
-    const state = flow.denial?.state ?? (Date.now() - flow.lastMs > IDLE_MS ? "idle" : "ongoing");
-    return state === "ongoing" ? "denied" : state;
-  }
-  if (isStagedDenial(flow)) return "staged";
-  return connection.answered === 0 ? "unanswered" : "allowed";
+  return outcomeOf(connection, Date.now());
 }
 
 /** Returns true for a status of denied traffic that is not known to be fixed. */
 export function isBlocked(status: string | undefined): boolean {
   return status === "denied" || status === "idle";
-}
-
-export function isFixed({ denial }: RecordedFlow): boolean {
-  return denial?.state === "fixed";
-}
-
-function isDenied({ decision }: RecordedFlow): boolean {
-  return decision.verdict === "deny";
-}
-
-function isStagedDenial(flow: RecordedFlow): boolean {
-  return flow.staged?.verdict === "deny" && !isFixed(flow);
 }
 
 /** Returns the name of one end. The API server is labeled, because its name is only an address or a node. */

@@ -55,6 +55,8 @@ export function useFlows(
     ...(workload && { workload }),
     ...(policy && { policy }),
     ...(node && { node }),
+    // One end's flow can be allowed while the other end denies the connection.
+    ...((node || policy) && { bothEnds: true }),
     // Whether a connection is allowed depends on both ends, so only denials can be selected by the query.
     ...(isBlocked(verdict) && { verdict: "deny" }),
     ...(verdict === "staged" && { verdict: "staged-deny" }),

@@ -1,9 +1,11 @@
+import { maxOf } from "@bulrush/base";
+import { decidingFlow } from "@bulrush/proto/flows";
 import type { JSX } from "preact";
 import { PagedList } from "../components/paged.tsx";
 import { formatPolicyKinds, formatTime } from "../data/format.ts";
 import { changedHash } from "../data/use-route.ts";
 import { DenialHistory } from "../flows/denial-history.tsx";
-import { decidingFlow, type TrafficStatus } from "../flows/status.ts";
+import type { TrafficStatus } from "../flows/status.ts";
 import { ALL_NAMESPACES, NO_SELECTION } from "../flows/use-flows.ts";
 import { type Edge, edgeId, edgeLabel, pairId } from "./build-map.ts";
 
@@ -17,7 +19,7 @@ interface Props {
 
 /** Lists the map's denials with their causes, the current ones first and apart from the others. */
 export function Denials({ edges, elsewhere, isCurrent }: Props): JSX.Element {
-  const edgesWith = (status: TrafficStatus): Edge[] => edges.filter((edge) => edge.status === status);
+  const edgesWith = (status: TrafficStatus): Edge[] => newestFirst(edges.filter((edge) => edge.status === status));
   return (
     <>
       {!isCurrent && <p>New flows are not arriving, so this map may miss current denials.</p>}
@@ -33,6 +35,15 @@ export function Denials({ edges, elsewhere, isCurrent }: Props): JSX.Element {
       </p>
     </>
   );
+}
+
+/** Orders edges by when their latest denial began, so that what has just broken comes first. */
+function newestFirst(edges: readonly Edge[]): Edge[] {
+  const dated = edges.map((edge) => {
+    const flows = edge.links.flatMap(({ connection }) => (connection ? decidingFlow(connection) : []));
+    return { edge, startMs: maxOf(flows.map(({ denial, firstMs }) => denial?.startMs ?? firstMs)) };
+  });
+  return dated.sort((a, b) => b.startMs - a.startMs).map(({ edge }) => edge);
 }
 
 function EdgeList({ title, edges }: { readonly title: string; readonly edges: readonly Edge[] }): JSX.Element | null {

@@ -11,13 +11,15 @@ import { healthOf } from "../components/server-header.tsx";
 import { Stats } from "../components/stats.tsx";
 import { Table } from "../components/table.tsx";
 import type { ConsoleDiagnosis } from "../data/diagnosis.ts";
-import { formatCount, formatDuration, formatTime } from "../data/format.ts";
+import { formatCount, formatDuration, formatLatency, formatTime } from "../data/format.ts";
 import { type Series, seriesColor } from "../data/series.ts";
 import type { Polled } from "../data/use-polled.ts";
 import { Clients } from "../fleet/clients.tsx";
 import { Streams } from "../fleet/streams.tsx";
 
 const MIN_TIME_RANGE_MS = 120_000;
+/** By Typha name. Each replica has its own last contact with a stopped one, and any replica may answer a poll. */
+const lastSeenMs = new Map<string, number>();
 
 interface PageProps {
   readonly polled: Polled<FleetView>;
@@ -98,7 +100,7 @@ function Charts({ fleet }: Props): JSX.Element {
         label="Propagation latency (p99)"
         series={latency}
         xRange={xRange}
-        formatY={formatDuration}
+        formatY={formatLatency}
         note={
           latency.every(({ points }) => points.length === 0)
             ? "No agent has acknowledged a change in this period."
@@ -148,6 +150,7 @@ function chartsOf(fleet: FleetView): FleetCharts {
 function Typhas({ fleet }: Props): JSX.Element {
   const numeric = ["Connections", "Limit", "Upper limit", "Latency p50", "Latency p99"];
   const stopped = new Map(fleet.stopped?.map((each) => [each.name, each]));
+  for (const { name, seenMs } of fleet.stopped ?? []) lastSeenMs.set(name, Math.max(seenMs, lastSeenMs.get(name) ?? 0));
   const listed = new Set(fleet.typhas.map(({ name }) => name));
   const gone = [...stopped.values()].filter(({ name }) => !listed.has(name));
   const rows = [...fleet.typhas, ...gone.map((each) => ({ ...each, report: null }))];
@@ -164,9 +167,7 @@ function Typhas({ fleet }: Props): JSX.Element {
             {report === null ? (
               <td colSpan={7}>
                 {listed.has(name) ? <span class="tag bad">unreachable</span> : <span class="tag">stopped</span>}{" "}
-                {stopped.has(name) && (
-                  <span class="dim">last seen at {formatTime(stopped.get(name)?.seenMs ?? 0)}</span>
-                )}
+                {stopped.has(name) && <span class="dim">last seen at {formatTime(lastSeenMs.get(name) ?? 0)}</span>}
               </td>
             ) : (
               <>

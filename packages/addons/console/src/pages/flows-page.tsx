@@ -1,13 +1,14 @@
-import { type Connection, endName, peerName } from "@bulrush/proto/flows";
+import { type Connection, decidingFlow, endName, peerName } from "@bulrush/proto/flows";
 import type { JSX } from "preact";
 import { useMemo, useRef, useState } from "preact/hooks";
 import { NodeLink } from "../components/node-link.tsx";
+import { Pending } from "../components/pending.tsx";
 import { Table } from "../components/table.tsx";
 import { formatQuantity, formatTime } from "../data/format.ts";
 import { changedHash } from "../data/use-route.ts";
 import { ConnectionDetails, StatusTag } from "../flows/connection-details.tsx";
 import { FlowFilters } from "../flows/flow-filters.tsx";
-import { connectionId, decidingFlow, endText, isBlocked, portText, statusOf } from "../flows/status.ts";
+import { connectionId, endText, isBlocked, portText, statusOf } from "../flows/status.ts";
 import { useFlows } from "../flows/use-flows.ts";
 
 const COLUMNS = ["From", "To", "Port", "Verdict", "Count", "Last seen", "Node", "Details"];
@@ -30,7 +31,8 @@ export function FlowsPage({ query, node }: Props): JSX.Element {
     setOpened(connection);
     dialog.current?.showModal();
   };
-  const selected = opened && (rows.find((each) => connectionId(each) === connectionId(opened)) ?? opened);
+  const listed = opened && rows.find((each) => connectionId(each) === connectionId(opened));
+  const selected = listed ?? opened;
   return (
     <>
       <FlowFilters query={query} flows={flows} />
@@ -44,6 +46,10 @@ export function FlowsPage({ query, node }: Props): JSX.Element {
         <button type="button" class="close" onClick={() => dialog.current?.close()}>
           Close
         </button>
+        {opened && !listed && (
+          <p class="notice warn">This connection has left the list. These details are from when you opened it.</p>
+        )}
+        {flows.error !== undefined && opened && <Pending polled={flows} what="the flows" showsLast />}
         {selected && <ConnectionDetails connection={selected} />}
       </dialog>
     </>

@@ -1,4 +1,4 @@
-import { assessFleet, bgpReports, isAgent, isEnforcingAgent, omittedProblems } from "@bulrush/fleet";
+import { assessFleet, bgpReports, clientLagMs, isAgent, isEnforcingAgent, omittedProblems } from "@bulrush/fleet";
 import type { FleetState } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { GraphBar } from "../components/graph-bar.tsx";
@@ -8,7 +8,7 @@ import { Stats } from "../components/stats.tsx";
 import { Table } from "../components/table.tsx";
 import { PolicyLink } from "../components/verdict.tsx";
 import { formatCount, formatDuration, formatTime } from "../data/format.ts";
-import { usePolled } from "../data/use-polled.ts";
+import { currentValue, usePolled } from "../data/use-polled.ts";
 import { routeHash } from "../data/use-route.ts";
 import { useGraph } from "../graph/use-graph.ts";
 import { FlowsPage } from "./flows-page.tsx";
@@ -24,13 +24,15 @@ export function NodePage({
   readonly hasTypha: boolean;
 }): JSX.Element {
   const node = query.get("name");
-  const state = usePolled<FleetState>(hasTypha ? "/api/v1/fleet/state" : undefined);
+  const polled = usePolled<FleetState>(hasTypha ? "/api/v1/fleet/state" : undefined);
+  const state = currentValue(polled);
   if (!node) return <p>Select a node on the Fleet page.</p>;
   return (
     <>
-      {hasTypha && <Pending polled={state} what="the agent's state" />}
-      {state.value !== undefined && <Agent node={node} state={state.value} />}
-      {state.value !== undefined && <BgpSessions node={node} state={state.value} />}
+      {hasTypha && <Pending polled={polled} what="the agent's state" />}
+      {polled.error !== undefined && <Stats items={[{ name: "Agent", value: "Unknown", tone: "warn" }]} />}
+      {state !== undefined && <Agent node={node} state={state} />}
+      {state !== undefined && <BgpSessions node={node} state={state} />}
       <Pods node={node} />
       <h2>Flows</h2>
       <FlowsPage key={node} query={query} node={node} />
@@ -49,9 +51,17 @@ function Agent({ node, state }: { readonly node: string; readonly state: FleetSt
     .sort((a, b) => b.connectedAt.localeCompare(a.connectedAt));
   if (agent === undefined && state.nodes?.includes(node) === false)
     return <p class="notice">No agent is connected as {node}, and no Node with this name is expected to run one.</p>;
-  const progress = agent?.unappliedMs ? `${formatDuration(agent.unappliedMs)} behind` : "Up to date";
+  if (agent === undefined && state.replicas.some(({ value }) => value === undefined) && agents.missing === 0)
+    return (
+      <Stats
+        items={[{ name: "Agent", value: "Unknown", note: "Its Typha may be one that does not respond", tone: "warn" }]}
+      />
+    );
+  const lagMs = agent === undefined ? 0 : clientLagMs(agent);
+  const progress = lagMs > 0 ? `${formatDuration(lagMs)} behind` : "Up to date";
   return (
     <>
+      {agent === undefined && <Stats items={[{ name: "Agent", value: "Not connected", tone: "bad" }]} />}
       {agent !== undefined && (
         <Stats
           items={[
@@ -113,12 +123,25 @@ function BgpSessions({ node, state }: { readonly node: string; readonly state: F
   );
 }
 
+function PolicyLinks({ policies }: { readonly policies: readonly string[] }): JSX.Element {
+  return (
+    <>
+      {policies.map((policy) => (
+        <div key={policy}>
+          <PolicyLink policy={policy} />
+        </div>
+      ))}
+    </>
+  );
+}
+
 function Pods({ node }: { readonly node: string }): JSX.Element {
   const query = useGraph("pods", node);
   const pods = query.value?.result;
   return (
     <section>
       <h2>Pods{pods && ` (${pods.length})`}</h2>
+      <GraphBar query={query} />
       {pods !== undefined && pods.length > 0 && (
         <Table label="Pods" columns={["Pod", "Addresses", "Policies"]} items={pods}>
           {({ name, owner, addresses, policies }) => (
@@ -128,19 +151,19 @@ function Pods({ node }: { readonly node: string }): JSX.Element {
               </td>
               <td>{addresses.join(", ")}</td>
               <td class="small">
-                {policies.slice(0, MAX_POLICIES).map((policy) => (
-                  <div key={policy}>
-                    <PolicyLink policy={policy} />
-                  </div>
-                ))}
-                {policies.length > MAX_POLICIES && `and ${policies.length - MAX_POLICIES} more`}
+                <PolicyLinks policies={policies.slice(0, MAX_POLICIES)} />
+                {policies.length > MAX_POLICIES && (
+                  <details>
+                    <summary>and {policies.length - MAX_POLICIES} more</summary>
+                    <PolicyLinks policies={policies.slice(MAX_POLICIES)} />
+                  </details>
+                )}
                 {policies.length === 0 && "No policy selects this pod"}
               </td>
             </tr>
           )}
         </Table>
       )}
-      <GraphBar query={query} />
     </section>
   );
 }

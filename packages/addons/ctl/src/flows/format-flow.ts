@@ -1,6 +1,15 @@
 import { formatList, joinHostPort } from "@bulrush/base";
 import { formatTimestamp } from "@bulrush/model";
-import { type Connection, endName, type FlowDecision, type FlowDenial, type RecordedFlow } from "@bulrush/proto/flows";
+import {
+  type Connection,
+  endName,
+  type FlowDecision,
+  type FlowDenial,
+  hasReply,
+  isFixed as hasEnded,
+  type RecordedFlow,
+  stagedDenial,
+} from "@bulrush/proto/flows";
 import { inCurrentNotation, policyName, ruleLabelIn } from "@bulrush/verdict";
 import type { Table } from "../output/table.ts";
 import { ageText } from "./read-record.ts";
@@ -68,7 +77,7 @@ function connectionName(connection: Connection): string {
 
 /** Returns whether the latest flow is a denial that has since been fixed. */
 function isFixed({ latest }: Connection): boolean {
-  return latest.decision.verdict === "deny" && latest.denial?.state === "fixed";
+  return latest.decision.verdict === "deny" && hasEnded(latest);
 }
 
 /** Returns the denial or staged denial that a connection's row shows. */
@@ -84,13 +93,12 @@ function portText({ port, protocol }: RecordedFlow): string {
 
 function verdictText(connection: Connection): string {
   if (isFixed(connection)) return "fixed";
-  const { latest, flows, answered } = connection;
+  const { latest, flows } = connection;
   const { verdict } = latest.decision;
   const staged = stagedChange(connection)?.staged;
-  const hasReply = answered > 0 || flows.some(({ undated }) => undated?.answered);
   const remarks = [
     verdict === "deny" && latest.denial && denialState(latest.denial),
-    verdict === "allow" && !hasReply && "no reply",
+    verdict === "allow" && !hasReply(connection) && "no reply",
     staged && `staged: ${staged.verdict}`,
     flows.every(({ unverified }) => unverified) && "unverified",
   ].filter(Boolean);
@@ -107,9 +115,9 @@ function denialState({ state, policyVerdict, startMs, lastMs }: FlowDenial): str
 }
 
 /** Returns the flow whose staged decision would change the connection's verdict, if there is one. */
-function stagedChange({ latest, sides }: Connection): RecordedFlow | undefined {
-  if (latest.decision.verdict === "allow")
-    return sides.find(({ staged, denial }) => staged?.verdict === "deny" && denial?.state !== "fixed");
+function stagedChange(connection: Connection): RecordedFlow | undefined {
+  const { latest, sides } = connection;
+  if (latest.decision.verdict === "allow") return stagedDenial(connection);
   const staysDenied = sides.some(({ decision, staged = decision }) => staged.verdict === "deny");
   return staysDenied ? undefined : sides.find(({ staged }) => staged !== undefined);
 }

@@ -1,12 +1,12 @@
-import { messageOf } from "@bulrush/base";
 import { type ManagerStatus, ROUTES } from "@bulrush/proto/admin";
-import { type HttpApp, httpError, limitRequests, serveAdmin, type UserInfo } from "@bulrush/server-runtime";
+import { type HttpApp, limitRequests, serveAdmin, type UserInfo } from "@bulrush/server-runtime";
 import type { HttpServerHandle } from "@bulrush/runtime";
 import type { ClusterStore } from "../cluster-state.ts";
 import type { Context } from "../context.ts";
 import { isolationReader } from "../isolation/isolation-reader.ts";
 import type { TyphaLink } from "../typha/typha-link.ts";
 import { addConsole } from "./console-files.ts";
+import { addFleetViews } from "./fleet-routes.ts";
 import { snapshotBody } from "./snapshot.ts";
 import { authorizedNamespaces } from "./tenant-view.ts";
 
@@ -24,8 +24,6 @@ interface ApiSources {
 /** Each download keeps the values of its snapshot in memory. */
 const MAX_SNAPSHOTS = 2;
 const STALLED_READER_MS = 30_000;
-/** A replica may itself wait 9 s for the others. */
-const TYPHA_TIMEOUT_MS = 10_000;
 
 /** Serves the API and the console. Returns undefined if the settings disable them. */
 export function serveApi(context: Context, sources: ApiSources): HttpServerHandle | undefined {
@@ -50,7 +48,7 @@ export function serveApi(context: Context, sources: ApiSources): HttpServerHandl
     addFlows(app, ROUTES.flows.url);
     addSnapshot(app, state, status);
     addIsolation(app, ROUTES.isolation.url);
-    addFleetViews(app, typha);
+    addFleetViews(app, typha, clock);
     addConsole(app, config.ConsoleDir, logger);
   });
 }
@@ -91,27 +89,4 @@ export function isolationRoute(context: Context): AddRoute {
       },
     });
   };
-}
-
-/** Forwards Typha's views. It keeps to one replica while that responds, because the caches differ between replicas. */
-function addFleetViews(app: HttpApp, typha: TyphaLink | undefined): void {
-  let current: string | undefined;
-  async function read(link: TyphaLink, path: string): Promise<unknown> {
-    let failure: unknown = new Error("No Typha is ready");
-    for (const url of (await link.urls()).sort((a, b) => Number(b === current) - Number(a === current))) {
-      try {
-        const view = await link.request(url, path, TYPHA_TIMEOUT_MS);
-        current = url;
-        return view;
-      } catch (error) {
-        failure = error;
-      }
-    }
-    throw failure;
-  }
-  for (const { url } of [ROUTES.fleet, ROUTES.fleetState, ROUTES.fleetClients, ROUTES.caches])
-    app.get(url, async (_, reply) => {
-      if (typha === undefined) throw httpError(404, "This manager reads the datastore itself, and knows no Typha");
-      return read(typha, url).catch((error: unknown) => reply.code(502).send({ error: messageOf(error) }));
-    });
 }

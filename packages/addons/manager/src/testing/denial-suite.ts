@@ -44,6 +44,31 @@ export function denialSuite(it: RecordTest): void {
     assert.equal((await denialOf(rig.at(1000))).state, "idle");
   });
 
+  it("confirming a new policy does not replace its creation as the cause", async (start) => {
+    const confirmed = policy("db", "a");
+    const trial = update(confirmed.key, { selector: "a", rollback: { deadlineMs: ms(700) } });
+    const rig = await start(0, WEB.update, DB.update);
+    rig.at(100, trial).at(102, confirmed);
+    await rig.at(170).upload("b", [calls("deny", 101, 161)]);
+    const { changes } = await denialOf(rig);
+    assert.deepEqual(changes, [{ kind: "policy", atMs: ms(100), message: "NetworkPolicy shop/db was created" }]);
+  });
+
+  it("bothEnds adds the other node's denial to the flows of a node or a policy, and no other connection", async (start) => {
+    const rig = await start(0, WEB.update, DB.update);
+    const decision = { ...DENY, verdict: "allow", policy: "Policy/shop/web", rule: 0 } as const;
+    await rig.at(50).upload("a", [flow(WEB.own, DB.far, 40, { decision, answered: 0 })]);
+    await rig.upload("b", [calls("deny", 10, 40), flow(WEB.far, DB.own, 40, { port: 81 })]);
+    for (const query of [{ node: "a" }, { policy: "shop/web" }]) {
+      const read = async (bothEnds: boolean): Promise<string[]> => {
+        const { flows } = await rig.query({ ...query, bothEnds });
+        return flows.map((each) => `${each.node} ${each.port} ${each.decision.verdict}`).sort();
+      };
+      assert.deepEqual(await read(false), ["a 80 allow"]);
+      assert.deepEqual(await read(true), ["a 80 allow", "b 80 deny"]);
+    }
+  });
+
   it("a change explains a denial even if it arrives together with more changes than a namespace keeps", async (start) => {
     const others = range(1500).map((i) => `other-${i}`);
     const version = (selector: string): Update[] => ["db", ...others].map((name) => policy(name, selector));

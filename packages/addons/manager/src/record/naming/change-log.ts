@@ -4,7 +4,7 @@
  */
 import { formatList, truncate } from "@bulrush/base";
 import { policyIdText } from "@bulrush/calc";
-import { sameValue, type StringMap, type Update } from "@bulrush/model";
+import { type Policy, sameValue, type StringMap, type Update } from "@bulrush/model";
 import type { ChangeRow } from "../storage/schema.ts";
 import { claimsIn } from "./claims.ts";
 
@@ -17,7 +17,7 @@ const MAX_DESCRIPTION_LENGTH = 500;
 export function describeChange(previous: Update | undefined, update: Update, atMs: number): ChangeRow | undefined {
   const { key, value } = update;
   if (key.type === "Policy") {
-    if (sameValue(previous?.value, value)) return undefined;
+    if (sameValue(withoutDeadline(previous), withoutDeadline(update))) return undefined;
     let description = "updated";
     if (previous?.value === undefined) description = "created";
     if (value === undefined) description = "deleted";
@@ -30,6 +30,13 @@ export function describeChange(previous: Update | undefined, update: Update, atM
   const description = describeLabelChanges(before.namespaceLabels, after.namespaceLabels);
   if (description === "") return undefined;
   return { kind: "namespace", name: after.name, at_ms: atMs, namespace: after.name, description };
+}
+
+/** Confirming a change, or moving its deadline, changes no verdict. */
+function withoutDeadline(update: Update | undefined): Omit<Policy, "rollback"> | undefined {
+  if (update?.value === undefined) return undefined;
+  const { rollback: _rollback, ...policy } = update.value as Policy;
+  return policy;
 }
 
 /** Returns a text such as "tier=web became tier=edge, team=a was removed", or "" if the labels are equal. */

@@ -29,11 +29,25 @@ export function flowCondition(
   const conditions: Condition[] = [sql`flows.last_ms >= ${period.fromMs} AND flows.first_ms < ${period.toMs}`];
   if (readable) conditions.push(isOneOf(db, "flows.namespace", readable));
   pushAll(conditions, withoutPredecessors(starts));
+  const atOneEnd: Condition[] = [];
+  if (policy) atOneEnd.push(policyCondition(db, policy));
+  if (node) atOneEnd.push(nodeCondition(node, period));
+  if (query.bothEnds && atOneEnd.length > 0) conditions.push(sharesConnectionWith([...conditions, ...atOneEnd]));
+  else pushAll(conditions, atOneEnd);
   if (namespaces) conditions.push(anyOf(SIDES.map((side) => isOneOf(db, `${side}_namespace`, namespaces))));
   if (workload) conditions.push(workloadCondition(workload));
   if (verdict) conditions.push(verdictCondition(verdict, Boolean(policy)));
-  if (policy) conditions.push(policyCondition(db, policy));
-  if (node) conditions.push(nodeCondition(node, period));
+  return allOf(conditions);
+}
+
+/** Matches the flows that `connectionsOf` groups with a flow that meets the conditions. */
+function sharesConnectionWith(conditions: readonly Condition[]): Condition {
+  const connection = sql`coalesce(source_namespace, ''), source_name, coalesce(destination_namespace, ''),
+    destination_name, protocol, coalesce(port, -1), coalesce(built_in_rule, '')`;
+  return sql`(${connection}) IN (SELECT ${connection} FROM flows WHERE ${allOf(conditions)})`;
+}
+
+function allOf(conditions: readonly Condition[]): Condition {
   return sql`${sql.join(conditions, sql` AND `)}`;
 }
 

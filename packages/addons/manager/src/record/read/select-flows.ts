@@ -103,7 +103,8 @@ async function addPage(
 ): Promise<void> {
   const pageIds = page.map(({ id }) => id);
   const ids = selectors === undefined ? pageIds : await keepSelectable(db, pageIds, selectors);
-  const totals = (await sumCounts(db, ids, period)).filter(({ node }) => !query.node || node === query.node);
+  const onlyNode = query.bothEnds ? undefined : query.node;
+  const totals = (await sumCounts(db, ids, period)).filter(({ node }) => !onlyNode || node === onlyNode);
   const totalsById = new Map(totals.map((each) => [each.flow_id, each]));
   const matching = page.filter(({ id }) => totalsById.has(id));
   const fitting = matching.filter((candidate) => answer.hasRoomFor(candidate));
