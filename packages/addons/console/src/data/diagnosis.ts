@@ -1,7 +1,7 @@
 /** Combines what the manager and Typha report, so that every page names the same cause as `bulrushctl status`. */
 import { type Diagnosis, diagnose, isOutage } from "@bulrush/fleet";
 import type { FleetView, ManagerStatus } from "@bulrush/proto/admin";
-import { createContext } from "preact";
+import { type Context, createContext } from "preact";
 import { currentValue, type Polled } from "./use-polled.ts";
 
 /** The status with which the manager says that it has asked every Typha in vain. */
@@ -19,7 +19,7 @@ export interface ConsoleDiagnosis extends Diagnosis {
 }
 
 /** Provides {@link ConsoleDiagnosis.hasCurrentState} to every view of the manager's state. */
-export const HasCurrentState = createContext(true);
+export const HasCurrentState: Context<boolean> = createContext(true);
 
 export function diagnoseConsole(status: Polled<ManagerStatus>, fleet: Polled<FleetView>): ConsoleDiagnosis {
   const current = currentValue(fleet);
