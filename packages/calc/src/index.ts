@@ -17,6 +17,8 @@ export type { LabeledItem } from "./sets/member-index.ts";
 export { claimsOf } from "./domains/claims.ts";
 export { addressOfNet, hostNets, workloadNets } from "./sets/nets.ts";
 export { isSameUid } from "./graph/address-releases.ts";
+export type { ScopeCause } from "./scope/explain-scope.ts";
+export { forecastScopes, type ScopeForecast } from "./scope/forecast-scopes.ts";
 export type { WorkloadKV } from "./scope/peer-grouper.ts";
 export { ScopeIndex, type Subscription } from "./scope/scope-index.ts";
 export type { StreamPart, Subscriber } from "./scope/topics.ts";

@@ -15,6 +15,7 @@ export type {
   LimitsView,
   LimitWarning,
   PropagationView,
+  ScopeView,
   ServerLoad,
   StatusView,
 } from "./schemas.ts";

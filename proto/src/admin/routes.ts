@@ -19,6 +19,8 @@ import {
   forecast,
   forecastQuery,
   replicaCompareRequest,
+  scope,
+  scopeQuery,
   serverLoad,
   status,
 } from "./schemas.ts";
@@ -55,6 +57,21 @@ export const ROUTES = {
   fleet: adminView("/api/v1/fleet", "Get the health of all replicas and agents", fleet),
   fleetState: adminView("/api/v1/fleet/state", "Get the facts from which health is assessed", fleetState),
   fleetClients: adminView("/api/v1/fleet/clients", "List the clients of all replicas", fleetClients),
+  fleetScope: {
+    method: "GET",
+    url: "/api/v1/fleet/scope",
+    schema: {
+      tags: ["admin"],
+      summary: "Explain the size of the scope of a node on any replica",
+      querystring: scopeQuery,
+      response: {
+        200: scope,
+        400: error("Invalid parameter."),
+        404: error("The node is not connected."),
+        502: error("The node's replica did not explain it."),
+      },
+    },
+  },
   isolation: {
     method: "GET",
     url: "/api/v1/isolation",
@@ -172,6 +189,20 @@ export const ROUTES = {
       summary: "Get the status and clients of this replica",
       querystring: v.object({ brief: v.optional(doc(v.string(), "If set, the clients and objects are omitted.")) }),
       response: { 200: peerState, 403: error("The certificate is not a replica's.") },
+    },
+  },
+  peerScope: {
+    method: "GET",
+    url: "/v1/scope",
+    schema: {
+      tags: ["sync"],
+      summary: "Explain the size of the scope of a node on this replica",
+      querystring: scopeQuery,
+      response: {
+        200: scope,
+        403: error("The certificate is not a replica's."),
+        404: error("The node is not connected."),
+      },
     },
   },
   peerCompare: {

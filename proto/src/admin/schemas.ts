@@ -41,6 +41,19 @@ export type ClientView = Infer<typeof client>;
 export const clients = v.object({ clients: v.array(client) });
 export type ClientsView = Infer<typeof clients>;
 
+export const scopeQuery = v.object({ node: doc(v.pipe(v.string(), v.maxLength(1024)), "The hostname of a client.") });
+
+export const scope = v.object({
+  node: v.string(),
+  typha: doc(v.string(), "The replica's name."),
+  scopeKeys: client.entries.scopeKeys,
+  causes: doc(
+    v.array(v.object({ object: v.string(), reason: v.string(), keys: count })),
+    "Up to 10 rules and settings that bring the most keys into the scope, the largest first. They can overlap.",
+  ),
+});
+export type ScopeView = Infer<typeof scope>;
+
 const kind = v.object({
   kind: v.string(),
   status: syncStatus,

@@ -46,7 +46,7 @@ export class Dependencies {
 
   /** Returns the dependencies of a key on the nodes that need it because of `tag`. */
   of(key: Key, value: unknown, tag: string): Iterable<Dependency> {
-    if (key.type === "ProfileRules") return this.#ofRules(value as Partial<Policy>, "");
+    if (key.type === "ProfileRules") return this.ofRules(value as Partial<Policy>, "");
     if (key.type === "Policy") return this.#ofPolicy(key, value as Policy);
     if (tag === TAGS.hostEndpoints) return this.ofPeer(value as Selectable);
     if (key.type === "WorkloadEndpoint" || key.type === "HostEndpoint")
@@ -85,13 +85,14 @@ export class Dependencies {
   }
 
   *#ofPolicy(key: Extract<Key, { type: "Policy" }>, policy: Policy): Generator<Dependency> {
-    for (const version of versionsOf(policy)) yield* this.#ofRules(version, key.namespace);
+    for (const version of versionsOf(policy)) yield* this.ofRules(version, key.namespace);
     // A preview must know that a staged policy replaces this one, even if it selects other endpoints.
     const kind = `Staged${key.kind}` as PolicyKind;
     if (kind in POLICY_KINDS) yield formatKey({ ...key, kind });
   }
 
-  *#ofRules(policy: Partial<Policy>, namespace: string): Generator<Dependency> {
+  /** Returns the dependencies of the rules of a policy in a namespace, or of a profile. */
+  *ofRules(policy: Partial<Policy>, namespace: string): Generator<Dependency> {
     const { inbound_rules: ingress = [], outbound_rules: egress = [] } = policy;
     if (namespace !== "" && (ingress.some(mayDeny) || egress.some(mayDeny)))
       yield this.#topicOf(TAGS.overBudget(namespace));

@@ -17,6 +17,7 @@ import { makeLabelSet } from "../labels/label-set.ts";
 import { ProfileLabelIndex } from "../labels/profile-labels.ts";
 import { type GraphStats, StatsCollector } from "../passthrough/stats.ts";
 import { Dependencies } from "./dependencies.ts";
+import { explainScope, type ScopeCause } from "./explain-scope.ts";
 import { PeerGrouper, type WorkloadKV } from "./peer-grouper.ts";
 import { PeerIndex, type Selectable } from "./peer-index.ts";
 import { PolicyIndex } from "./policy-index.ts";
@@ -54,6 +55,8 @@ export interface ScopeIndexOptions {
 export interface Subscription {
   /** Sends what the request adds to the scope, then a Scope KV that confirms it, and then deletes what it removes. */
   request(request: ScopeRequest): void;
+  /** Names the rules and settings that bring the most keys into the scope. */
+  explain(): ScopeCause[];
   /** Ends the subscription. Call once. */
   close(): void;
 }
@@ -125,7 +128,9 @@ export class ScopeIndex {
 
   subscribe(node: string, subscriber: Subscriber): Subscription {
     const root = new Topic("");
+    let current: ScopeRequest | undefined;
     const request = ({ allPeers, namespaces }: ScopeRequest): void => {
+      current = { allPeers, namespaces };
       // Typha may have no endpoint for a static pod, so any policy of its namespace or of the cluster may select it.
       const policies = namespaces.length === 0 ? [] : ["", ...namespaces].map(TAGS.policies);
       const profile_ids = namespaces.map((name) => NAMESPACE_PROFILE_PREFIX + name);
@@ -146,7 +151,19 @@ export class ScopeIndex {
       const isConnected = this.#requestedNamespaces.delete(subscriber);
       if (isConnected) this.#topics.disconnect(subscriber, root);
     };
-    return { request, close };
+    const explain = (): ScopeCause[] => {
+      if (current === undefined) return [];
+      return explainScope({
+        node,
+        request: current,
+        root,
+        retained: this.#topics.retainedBy(subscriber),
+        topics: this.#topics,
+        dependencies: this.#dependencies,
+        kvAt: (path) => this.#kvs.get(path),
+      });
+    };
+    return { request, explain, close };
   }
 
   /** Applies valid KVs of the full stream, and calls the subscribers that they affect. The KVs are not copied. */

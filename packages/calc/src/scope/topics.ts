@@ -124,7 +124,17 @@ export class Topics {
 
   /** Returns the number of keys that each subscriber has. Takes time in proportion to the keys of all topics. */
   countKeys(): ReadonlyMap<Subscriber, number> {
-    return countKeys(this.#byPath, (path) => this.#kvAt(path) !== undefined);
+    return countKeys(this.#byPath, (path) => this.exists(path));
+  }
+
+  /** Returns whether a key has a value. A topic can list a key before it has one. */
+  exists(path: string): boolean {
+    return this.#kvAt(path) !== undefined;
+  }
+
+  /** Returns the topics that a subscriber keeps although it no longer needs them. */
+  retainedBy(subscriber: Subscriber): Topic[] {
+    return [...(this.#unneeded.get(subscriber)?.keys() ?? [])];
   }
 
   /**

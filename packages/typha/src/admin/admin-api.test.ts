@@ -37,6 +37,7 @@ const OPTIONS: AdminApiOptions = {
   fleet: {
     state: () => assert.fail(),
     compare: () => assert.fail(),
+    scope: () => assert.fail(),
     view: () => assert.fail(),
     clients: () => assert.fail(),
   },

@@ -23,7 +23,7 @@ export interface AdminViews {
 
 export interface AdminApiOptions extends AdminViews, AdminServerOptions {
   readonly state: () => PeerState;
-  readonly fleet: Pick<Fleet, "state" | "view" | "clients" | "compare">;
+  readonly fleet: Pick<Fleet, "state" | "view" | "clients" | "scope" | "compare">;
 }
 
 /** Concurrent comparisons. A further one gets HTTP 429, or replaces one of the user with the most. */
@@ -40,6 +40,15 @@ export function addFleetRoutes(app: HttpApp, views: Pick<AdminApiOptions, "cache
   app.route({ ...ROUTES.fleetState, handler: () => views.fleet.state() });
   app.route({ ...ROUTES.fleet, handler: () => views.fleet.view() });
   app.route({ ...ROUTES.fleetClients, handler: () => views.fleet.clients() });
+  app.route({
+    ...ROUTES.fleetScope,
+    handler: async ({ query: { node } }, reply) => {
+      const scope = await views.fleet.scope(node).catch((error: unknown) => {
+        throw httpError(502, messageOf(error));
+      });
+      return scope ?? reply.code(404).send({ error: `Node ${node} is not connected to any Typha` });
+    },
+  });
 }
 
 function addJsonRoutes(app: HttpApp, views: AdminApiOptions): void {

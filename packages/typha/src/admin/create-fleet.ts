@@ -22,7 +22,7 @@ import { resolvePeers, type TyphaReplica } from "../rebalance/typha-endpoints.ts
 import type { PeerViews } from "../server/sync-endpoint.ts";
 import type { TlsFiles } from "../server/tls-material.ts";
 import type { AdminViews } from "./admin-api.ts";
-import { clientsView, type Components, loadView, storedProblems } from "./views.ts";
+import { clientsView, type Components, loadView, scopeView, storedProblems } from "./views.ts";
 
 interface FleetComponents extends Components {
   readonly config: TyphaConfig;
@@ -72,6 +72,7 @@ export function createFleet(components: FleetComponents): FleetParts {
         ...(settings.staleAfterMs > 0 && staleKinds.length > 0 && { staleKinds }),
       };
     },
+    scope: (node: string) => scopeView(components, node),
     // A sequence number means nothing to the clients of another process at this address.
     compare: (request: ReplicaCompareRequest) => (request.instance === instance ? views.compare(request) : undefined),
     rollout: (request: RolloutRequest): Rollout => ({

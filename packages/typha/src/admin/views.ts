@@ -1,7 +1,7 @@
 import { compareStrings, truncate } from "@bulrush/base";
 import { formatProblem, type Problem } from "@bulrush/convert";
 import { formatTimestamp } from "@bulrush/model";
-import type { CacheView, ClientsView, ClientView, PropagationView, StatusView } from "@bulrush/proto/admin";
+import type { CacheView, ClientsView, ClientView, PropagationView, ScopeView, StatusView } from "@bulrush/proto/admin";
 import { type DaemonRuntime, programVersion } from "@bulrush/runtime";
 import type { BgpFeed } from "../bgp/bgp-feed.ts";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
@@ -151,6 +151,17 @@ function clientView(
     duplicate,
     sentBytes: stream.sentBytes,
   };
+}
+
+/** Explains the scope of a node's newest `felix` stream. Returns undefined if it has none on this replica. */
+export function scopeView({ server, settings }: Components, node: string): ScopeView | undefined {
+  const sessions = server.sessions().filter(({ hello }) => hello?.hostname === node && hello.syncer === "felix");
+  const stream = sessions.findLast((session) => session.stream !== undefined)?.stream;
+  if (stream === undefined) return undefined;
+  const scopeKeys = stream.countKeys();
+  const fullStream = { object: `Node ${node}`, reason: "It asked for the full stream", keys: scopeKeys ?? 0 };
+  const causes = stream.explainScope() ?? (scopeKeys === undefined ? [] : [fullStream]);
+  return { node, typha: settings.serverName, ...(scopeKeys !== undefined && { scopeKeys }), causes };
 }
 
 function cacheView(pipeline: Pipeline, propagation: PropagationView): CacheView {

@@ -8,6 +8,7 @@ import {
   type FleetView,
   type PeerState,
   ROUTES,
+  type ScopeView,
 } from "@bulrush/proto/admin";
 import type { TyphaReplica } from "../rebalance/typha-endpoints.ts";
 import { fetchReplica } from "../server/fetch-replica.ts";
@@ -32,7 +33,10 @@ export interface FleetOptions {
   /** Lists the replicas in any state, possibly including this one. May reject. */
   readonly listReplicas: (signal: AbortSignal) => Promise<readonly TyphaReplica[]>;
   /** Reads this replica's own state, without a request. */
-  readonly local: { readonly state: (isBrief: boolean) => PeerState };
+  readonly local: {
+    readonly state: (isBrief: boolean) => PeerState;
+    readonly scope: (node: string) => ScopeView | undefined;
+  };
   /** Returns the Nodes that should run an agent, or undefined if they are unknown. */
   readonly nodes: () => readonly string[] | undefined;
   /** Returns the Nodes that have the startup taint, if any. */
@@ -94,6 +98,34 @@ export class Fleet {
       ({ name, value }) => value?.clients.map((client) => ({ ...client, typha: name })) ?? [],
     );
     return { clients, unreachable };
+  }
+
+  /** Explains the scope of a node on any replica. Returns undefined if it is not connected. Rejects if that is unknown. */
+  async scope(node: string): Promise<ScopeView | undefined> {
+    const { clock, instance, local, tls } = this.#options;
+    const own = local.scope(node);
+    if (own !== undefined) return own;
+    const { replicas } = await this.#states();
+    const others = replicas.filter(({ value }) => value?.instance !== instance);
+    const replica = others.find(({ value }) =>
+      value?.clients.some(({ hostname, syncer }) => hostname === node && syncer === "felix"),
+    );
+    if (typeof replica?.address !== "string") {
+      const { unreachable } = await this.clients();
+      if (unreachable.length === 0) return undefined;
+      throw new Error(`Node ${node} is on no replica that responds. Unreachable: ${unreachable.join(", ")}`);
+    }
+    const path = `${ROUTES.peerScope.url}?${new URLSearchParams({ node })}`;
+    const request = {
+      address: replica.address,
+      tls,
+      path,
+      name: "scope",
+      schema: ROUTES.peerScope.schema.response[200],
+    };
+    return withTimeout(clock, TIMEOUT_MS, (signal) =>
+      fetchReplica({ ...request, signal, maxBytes: MAX_RESPONSE_BYTES }),
+    );
   }
 
   /** Has another replica compare KVs with its cache. Rejects if that process is not in the fleet, or does not respond. */

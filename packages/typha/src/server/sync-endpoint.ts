@@ -11,6 +11,7 @@ import {
   type PeerState,
   type ReplicaCompareRequest,
   ROUTES,
+  type ScopeView,
   type ServerLoad,
 } from "@bulrush/proto/admin";
 import {
@@ -44,6 +45,8 @@ export interface Refusal {
 export interface PeerViews {
   /** A brief state may omit the clients. */
   readonly state: (isBrief?: boolean) => PeerState;
+  /** Returns undefined if the node is not connected to this replica. */
+  readonly scope: (node: string) => ScopeView | undefined;
   readonly compare: (request: ReplicaCompareRequest) => Promise<CompareResponse> | undefined;
 }
 
@@ -274,6 +277,12 @@ export class SyncEndpoint {
           ...peerViews.state(Boolean(query.brief)),
           ...(query.brief && { clients: [], objects: [] }),
         }),
+      });
+      app.route({
+        ...ROUTES.peerScope,
+        onRequest: requireReplica,
+        handler: async ({ query }, reply) =>
+          peerViews.scope(query.node) ?? reply.code(404).send({ error: "The node is not connected" }),
       });
       app.route({
         ...ROUTES.peerCompare,

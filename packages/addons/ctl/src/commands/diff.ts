@@ -2,16 +2,18 @@ import { setImmediate } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { type Comparison, compareStates } from "@bulrush/analysis/diff";
 import { formatList, pushAll, systemClock } from "@bulrush/base";
+import type { ScopeForecast } from "@bulrush/calc";
 import { listStoredPolicies } from "@bulrush/datastore";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { wholeNumber } from "../cli/option-values.ts";
 import { withProgress } from "../cli/progress.ts";
 import { reportWarnings } from "../cli/report.ts";
-import { comparisonMarkdown, replayMarkdown } from "../diff/markdown.ts";
+import { comparisonMarkdown, formatNames, replayMarkdown } from "../diff/markdown.ts";
 import { type DeploymentResult, mergeResults } from "../diff/merge.ts";
 import { comparisonText } from "../diff/print.ts";
 import { enforceStaged } from "../diff/enforce-staged.ts";
+import { fanOutText, forecastFanOut } from "../diff/fan-out.ts";
 import { type Change, readInputs } from "../diff/read-change.ts";
 import { type Replay, replayExitCode, replayRecord, replayText } from "../diff/replay.ts";
 import { applyChange, deletedNamespaces } from "../diff/state-change.ts";
@@ -43,6 +45,7 @@ export const diff: Command = withOutputFormat({
     "With --against and --prune, only the files, kustomizations and charts that a changed file reaches are rendered, unless they differ in a field that matters. They are discovered, unless --roots or the baseline's .bulrush-roots.yaml declares them. Overlays that define the same objects are compared separately. What the change touches but Bulrush cannot render, such as the version of a remote chart, is listed as not rendered, unless a policy depends on it.",
     "With --enforce-staged, the proposed state enforces all staged policies, including those from -f. Each staged policy replaces the policy of the same name, or deletes it if stagedAction is Delete.",
     "With --live or --flows, the output also lists the recorded connections that the change breaks, with their counts and last-seen times. A connection is listed as unknown if its verdict depends on something that the record does not show. If --live cannot read the record, the output says so.",
+    "With --live, the output also says how many nodes the change reaches, and by how many keys the most affected node's scope grows, if that is at least 100 keys and 10%. JSON and YAML always have both, in fanOut. There is no forecast with --recorded-only, or if you may not read the whole cluster. It never affects the exit code.",
     "Exit codes follow diff(1): 0 if no connection changes, 1 if any does, and 2 on error. The exit code is also 2 if no change was found but the comparison was incomplete, for example because a changed policy could not be evaluated, a part no longer renders, or the coverage of a namespace that the change affects is below --min-coverage, and if there is nothing to compare.",
   ],
   options: [
@@ -105,7 +108,7 @@ async function runDiff(args: Arguments, io: CommandIo, format: (typeof FORMATS)[
   const work = evaluate(args, io, (text) => (progress = text));
   // A CI job has no terminal. Reading a datastore reports its own progress.
   const result = await withProgress(io.err, systemClock({ keepAlive: false }), () => progress, work, !args.has("live"));
-  const { comparison, notRendered, unevaluated, replay } = result;
+  const { comparison, notRendered, unevaluated, replay, fanOut } = result;
   const { incomplete } = comparison;
   if (replay && args.has("recorded-only")) {
     if (format === "text") await io.out.write(replayText(replay, io.out));
@@ -119,10 +122,22 @@ async function runDiff(args: Arguments, io: CommandIo, format: (typeof FORMATS)[
   }
   if (format === "text")
     await io.out.write(
-      comparisonText(comparison, io.out, notRendered) + (replay ? `\n${replayText(replay, io.out)}` : ""),
+      comparisonText(comparison, io.out, notRendered) +
+        (replay ? `\n${replayText(replay, io.out)}` : "") +
+        fanOutText(fanOut),
     );
-  else if (format === "markdown") await io.out.write(comparisonMarkdown(comparison, unevaluated, replay, notRendered));
-  else await printValue(io.out, format, { ...comparison, notRendered, ...(replay && { replay }) });
+  else if (format === "markdown")
+    await io.out.write(
+      comparisonMarkdown(comparison, unevaluated, replay, notRendered) +
+        fanOutText(fanOut, (node) => formatNames([node])),
+    );
+  else
+    await printValue(io.out, format, {
+      ...comparison,
+      notRendered,
+      ...(replay && { replay }),
+      ...(fanOut && { fanOut }),
+    });
   const { broken = [], unknown = [] } = replay && "broken" in replay ? replay : {};
   if (comparison.changes.length + broken.length > 0) return 1;
   return comparison.incomplete.length + unknown.length > 0 ? 2 : 0;
@@ -131,6 +146,7 @@ async function runDiff(args: Arguments, io: CommandIo, format: (typeof FORMATS)[
 interface Evaluation extends Pick<Change, "notRendered" | "unevaluated"> {
   readonly comparison: Comparison;
   readonly replay: Replay | undefined;
+  readonly fanOut: ScopeForecast | undefined;
 }
 
 /** Compares each deployment that the change affects, and replays the recorded connections in the first. */
@@ -142,6 +158,7 @@ async function evaluate(args: Arguments, io: CommandIo, onProgress: (text: strin
   const results: DeploymentResult[] = [];
   const byDigest = new Map<string, Comparison | undefined>();
   let replay: Replay | undefined;
+  let fanOut: ScopeForecast | undefined;
   for (const deployment of change.deployments) {
     const { names, digest, isEnvironment, isOptional } = deployment;
     const isReported = results.some((it) => it.comparison.changes.length > 0 && it.names.join() === names.join());
@@ -173,12 +190,15 @@ async function evaluate(args: Arguments, io: CommandIo, onProgress: (text: strin
     const baseline = { ...analysisInput(before), hasAllNodes: args.has("live") };
     const proposed = { ...analysisInput(after), deletedNamespaces: deletedNamespaces(before, after) };
     const comparison = compareStates(baseline, proposed, maxFlows);
+    // Several deployments are alternatives, and only one of them is the live cluster's.
+    const isForecast = args.has("live") && !args.has("recorded-only") && byDigest.size === 1;
+    fanOut = isForecast ? await forecastFanOut(before, after, io) : undefined;
     byDigest.set(digest, comparison);
     results.push({ comparison, names, isEnvironment });
   }
   if (args.has("strict")) pushAll(incomplete, notRendered.splice(0));
   const comparison = mergeResults(results, incomplete);
-  return { comparison, notRendered, unevaluated: [...new Set(change.unevaluated)], replay };
+  return { comparison, notRendered, unevaluated: [...new Set(change.unevaluated)], replay, fanOut };
 }
 
 /**

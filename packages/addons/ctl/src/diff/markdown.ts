@@ -243,7 +243,7 @@ function formatReasons(reasons: readonly string[]): string {
   return lines.join("");
 }
 
-function formatNames(list: readonly string[], maxNames = MAX_NAMES): string {
+export function formatNames(list: readonly string[], maxNames: number = MAX_NAMES): string {
   const shown: string[] = [];
   for (const name of list.slice(0, maxNames)) if (shown.join("").length < MAX_LIST_LENGTH) shown.push(code(name));
   return shown.join(", ") + (shown.length < list.length ? ` and ${list.length - shown.length} more` : "");

@@ -25,11 +25,11 @@ test("status --clients lists the connected clients and their sync status", async
   typha.connectAgent("node-a", true);
   const argv = ["status", "--clients", "--admin", typha.admin];
   const table = await runUntil([...argv, "-o", "wide"], ({ out }) =>
-    /^node-a .*Z +\d+ .*\nnode-b .* (\d+) +\1 +0 ms$/m.test(out),
+    /^node-a .*Z +\d+ .*\nnode-b .* (\d+) +\1 +0 ms +\d+ +[\d.]+ \w+$/m.test(out),
   );
-  assert.match(table.out, /^NODE +SYNCER +TYPHA +PROGRAM +CONNECTED +SENT +APPLIED +LAG$/m);
-  assert.match((await runCli(argv)).out, /^NODE +SYNCER +TYPHA +SENT +APPLIED +LAG$/m);
-  assert.match(table.out, /^node-a +felix +typha-1 +agent\/1 +20\S+Z +\d+ +- +0 ms$/m);
+  assert.match(table.out, /^NODE +SYNCER +TYPHA +PROGRAM +CONNECTED +SENT +APPLIED +LAG +KEYS +BYTES$/m);
+  assert.match((await runCli(argv)).out, /^NODE +SYNCER +TYPHA +SENT +APPLIED +LAG +KEYS +BYTES$/m);
+  assert.match(table.out, /^node-a +felix +typha-1 +agent\/1 +20\S+Z +\d+ +- +0 ms +\d+ +[\d.]+ \w+$/m);
   assert.partialDeepStrictEqual(JSON.parse((await runCli([...argv, "-o", "json"])).out).clients, [
     { hostname: "node-a", typha: "typha-1", appliedSequence: null },
     { hostname: "node-b", info: "agent/1", syncer: "felix" },

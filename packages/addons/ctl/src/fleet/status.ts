@@ -1,7 +1,7 @@
-import { compareStrings, messageOf, pluralize, printable } from "@bulrush/base";
+import { messageOf, pluralize, printable } from "@bulrush/base";
 import { docsLink } from "@bulrush/base/docs";
-import { clientLagMs, isOutage, outageEffect } from "@bulrush/fleet";
-import type { FleetClientsView, FleetProblem, FleetView } from "@bulrush/proto/admin";
+import { isOutage, outageEffect } from "@bulrush/fleet";
+import type { FleetProblem, FleetView } from "@bulrush/proto/admin";
 import { SOCKET_OPTION } from "../agent/agent-client.ts";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo, Output } from "../cli/io.ts";
@@ -11,10 +11,11 @@ import { timeoutMsOf, timeoutOption } from "../cli/option-values.ts";
 import { probePolicy, readProbePods } from "../install/probe-policy.ts";
 import { checkWebhook, probeWebhook } from "../install/probe-webhook.ts";
 import { printValue, withOutputFormat } from "../output/format.ts";
-import { formatSummary, printTable, type Table, type TableFormat } from "../output/table.ts";
+import { formatSummary } from "../output/table.ts";
 import { addressesLocalHost, addressesLocalTypha } from "../standalone/find-host.ts";
 import { awaitHealthyHost, printHost } from "../standalone/observe-host.ts";
 import { ADMIN_OPTIONS } from "./admin-client.ts";
+import { clientOrder, printClients, printScope, readScope } from "./clients.ts";
 import { printIsolation, readIsolation } from "./isolation.ts";
 import { awaitHealthy } from "./observe-fleet.ts";
 import { printProblems } from "./print-problems.ts";
@@ -40,14 +41,12 @@ const MAX_PROBE_MS = 60_000;
 /** Allows for the Service's endpoints to follow a Typha that has just become ready. */
 const MAX_WEBHOOK_PROBE_MS = 15_000;
 const DAY_MS = 86_400_000;
-const CLIENTS: Table = {
-  titles: ["NODE", "SYNCER", "TYPHA", "PROGRAM", "CONNECTED", "SENT", "APPLIED", "LAG"],
-  wideOnly: ["PROGRAM", "CONNECTED"],
-  optional: ["SYNCER", "SENT", "APPLIED"],
-};
 
 export const status: Command = withOutputFormat({
-  usage: ["status [-n NAMESPACE] [--clients] [--wait] [--timeout DURATION] [-o FORMAT]"],
+  usage: [
+    "status [-n NAMESPACE] [--clients [--sort-by COLUMN]] [--wait] [--timeout DURATION] [-o FORMAT]",
+    "status [-n NAMESPACE] --scope NODE [-o FORMAT]",
+  ],
   description: [
     "Show the Typhas with their connections and limits, the manager, missing or lagging agents, pods that are blocked or on which policy cannot be enforced, rejected objects, BGP sessions and certificate expiry, and the cluster's size, versions and features in use. Causes come first, with their effect on traffic and a remedy. -o wide also lists the problems that follow from them, every problem instead of the first few of each kind, and the warning that the manager has no volume.",
     `With a manager, also show how many workloads of each namespace are isolated for ingress and for egress, which means that policy denies by default. The default format lists the ${MAX_SHOWN_NAMESPACES} namespaces with the most open workloads.`,
@@ -60,7 +59,17 @@ export const status: Command = withOutputFormat({
     SOCKET_OPTION,
     {
       name: "clients",
-      doc: "Also list the clients of all Typhas, with their sequence numbers and the age of the oldest change that each has not applied. -o wide adds their programs and when they connected.",
+      doc: "Also list the clients of all Typhas, with their sequence numbers, the age of the oldest change that each has not applied, the keys in its scope, and the bytes that it was sent since it connected. -o wide adds their programs and when they connected.",
+    },
+    {
+      name: "sort-by",
+      value: "COLUMN",
+      doc: "Implies --clients. Sort them by node, lag, keys or bytes, in ascending order. Default: node.",
+    },
+    {
+      name: "scope",
+      value: "NODE",
+      doc: "Show only the rules and settings that bring the most keys into the scope of this node.",
     },
     { name: "wait", doc: "Wait until the fleet is healthy." },
     timeoutOption("Implies --wait. Time to wait", DEFAULT_TIMEOUT_SECONDS),
@@ -73,6 +82,8 @@ export const status: Command = withOutputFormat({
   examples: [
     { description: "Check the cluster of the current kubeconfig", command: "bulrushctl status" },
     { description: "Find slow agents", command: "bulrushctl status --clients" },
+    { description: "Find the nodes with the largest scopes", command: "bulrushctl status --clients --sort-by keys" },
+    { description: "Find the rule that makes a node wide", command: "bulrushctl status --scope node-1" },
     {
       description: "List the problems of another cluster",
       command: "bulrushctl --context prod status -o json | jq .problems",
@@ -85,8 +96,16 @@ async function runStatus(args: Arguments, io: CommandIo, format: Format): Promis
   const isData = format === "json" || format === "yaml";
   const isInstallation = args.has("probe");
   const timeoutMs = timeoutMsOf(args, args.has("wait") || isInstallation ? DEFAULT_TIMEOUT_SECONDS : 0);
+  const order = clientOrder(args);
+  const listsClients = args.has("clients") || args.has("sort-by");
   if (!addressesLocalTypha(args) && (await addressesLocalHost(args, io)))
     return runHostStatus(args, io, format, timeoutMs);
+  const node = args.all("scope").at(-1);
+  if (node !== undefined) {
+    const scope = await readScope(node, args, io);
+    await (isData ? printValue(io.out, format, scope) : printScope(scope, io));
+    return 0;
+  }
   const startMs = performance.now();
   const { view, facts, installation, pods } = await awaitHealthy(args, io, timeoutMs, { scope: { isInstallation } });
   const failures = isInstallation
@@ -102,8 +121,8 @@ async function runStatus(args: Arguments, io: CommandIo, format: Format): Promis
   const fleet = { ...view, healthy, managers: manager.replicas, isolation: isolation.view, problems };
   const clients = facts.replicas
     .flatMap(({ name, value }) => value?.clients.map((client) => ({ ...client, typha: name })) ?? [])
-    .toSorted((a, b) => compareStrings(a.hostname, b.hostname) || compareStrings(a.syncer, b.syncer));
-  if (isData) await printValue(io.out, format, args.has("clients") ? { ...fleet, clients } : fleet);
+    .toSorted(order);
+  if (isData) await printValue(io.out, format, listsClients ? { ...fleet, clients } : fleet);
   else {
     const good = isInstallation ? "ready" : "healthy";
     const health = fleet.healthy ? io.out.style("green", good) : io.out.style("red", "unhealthy");
@@ -124,7 +143,7 @@ async function runStatus(args: Arguments, io: CommandIo, format: Format): Promis
     await printReplicas(fleet, pods, format, io);
     if (fleet.typhas.length > 0 && manager.client !== undefined)
       await printIsolation(isolation, fleet, format === "wide" ? Infinity : MAX_SHOWN_NAMESPACES, io);
-    if (args.has("clients") && clients.length > 0) await printClients(clients, format, io);
+    if (listsClients && clients.length > 0) await printClients(clients, format, io);
   }
   return fleet.healthy ? 0 : 1;
 }
@@ -143,7 +162,7 @@ function problemsPerKind(format: Format): number {
 }
 
 async function runHostStatus(args: Arguments, io: CommandIo, format: Format, timeoutMs: number): Promise<number> {
-  const unsupported = ["clients", "probe"].find((name) => args.has(name));
+  const unsupported = ["clients", "sort-by", "scope", "probe"].find((name) => args.has(name));
   if (unsupported !== undefined) throw usageError(`--${unsupported} requires Typha, and this is a standalone host`);
   const view = await awaitHealthyHost(args, io, timeoutMs);
   const manager = await observeManager(undefined, args, io);
@@ -243,19 +262,4 @@ function usageTotals({ size, versions, features }: FleetView["usage"]): Record<s
     Versions: versions.map(({ program, version, count }) => `${program} ${version} (${count})`).join(", ") || "unknown",
     Features: size === null ? "unknown" : features.join(", ") || "none",
   };
-}
-
-async function printClients(clients: FleetClientsView["clients"], format: TableFormat, io: CommandIo): Promise<void> {
-  const rows = clients.map((client) => [
-    client.hostname,
-    client.syncer,
-    client.typha,
-    client.info,
-    client.connectedAt,
-    client.inSnapshot ? "snapshot" : String(client.sentSequence),
-    String(client.appliedSequence ?? "-"),
-    `${clientLagMs(client)} ms`,
-  ]);
-  await io.out.write("\n");
-  await printTable(io, format, CLIENTS, rows);
 }

@@ -11,10 +11,11 @@ const HEAD_START_MS = 2000;
 
 export function addFleetViews(app: HttpApp, typha: TyphaLink | undefined, clock: Clock): void {
   const read = typha && fleetReader(typha, clock);
-  for (const { url } of [ROUTES.fleet, ROUTES.fleetState, ROUTES.fleetClients, ROUTES.caches])
-    app.get(url, async (_, reply) => {
+  for (const { url } of [ROUTES.fleet, ROUTES.fleetState, ROUTES.fleetClients, ROUTES.fleetScope, ROUTES.caches])
+    app.get(url, async (request, reply) => {
       if (read === undefined) throw httpError(404, "This manager reads the datastore itself, and knows no Typha");
-      return read(url).catch((error: unknown) => reply.code(502).send({ error: messageOf(error) }));
+      const { search } = new URL(request.url, "http://manager");
+      return read(url + search).catch((error: unknown) => reply.code(502).send({ error: messageOf(error) }));
     });
 }
 
