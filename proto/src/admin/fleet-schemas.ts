@@ -65,6 +65,12 @@ const namespaceIsolation = v.object({
   workloads: doc(count, "Workloads that have a pod with an address, outside the host network."),
   ingress: doc(count, "Workloads for all of whose pods policy denies ingress by default."),
   egress: doc(count, "Workloads for all of whose pods policy denies egress by default."),
+  open: v.exactOptional(
+    doc(
+      v.object({ ingress: v.array(v.string()), egress: v.array(v.string()) }),
+      "The names of the other workloads, sorted.",
+    ),
+  ),
 });
 export type NamespaceIsolation = Infer<typeof namespaceIsolation>;
 

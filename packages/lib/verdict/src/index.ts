@@ -17,6 +17,7 @@ export type {
   Outcome,
   SideVerdict,
 } from "./flow/flow.ts";
+export { kubectlTargets, qualifiedEnd } from "./flow/kubectl-names.ts";
 export { nodeEndsText } from "./flow/node-ends-text.ts";
 export { isHostToItself, podsOfFlow } from "./flow/packet.ts";
 export { ruleListOf } from "./flow/flow.ts";

@@ -1,3 +1,4 @@
+import { formatList } from "@bulrush/base";
 import { isolationSummary, mostOpenFirst } from "@bulrush/fleet";
 import type { IsolationView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
@@ -9,6 +10,8 @@ import { Table } from "./table.tsx";
 const COUNTS = ["Workloads", "Ingress isolated", "Egress isolated"];
 /** Leaves the policies in sight. */
 const PAGE_SIZE = 10;
+/** Open workloads that are named without a click. */
+const MAX_NAMES = 3;
 
 /** Renders the isolated workloads of the namespaces whose names contain `search`, or nothing if there is none. */
 export function Isolation({ search }: { readonly search: string }): JSX.Element | null {
@@ -24,17 +27,21 @@ export function Isolation({ search }: { readonly search: string }): JSX.Element 
       {namespaces.length > 0 && (
         <Table
           label="Isolated workloads"
-          columns={["Namespace", ...COUNTS]}
+          columns={["Namespace", ...COUNTS, "Open workloads"]}
           numeric={COUNTS}
           items={namespaces}
           pageSize={PAGE_SIZE}
         >
-          {({ namespace, workloads, ingress, egress }) => (
+          {({ namespace, workloads, ingress, egress, open }) => (
             <tr key={namespace}>
               <td>{namespace || "-"}</td>
               <td class="number">{formatCount(workloads)}</td>
               <td class={ingress < workloads ? "number text-warn" : "number"}>{formatCount(ingress)}</td>
               <td class={egress < workloads ? "number text-warn" : "number"}>{formatCount(egress)}</td>
+              <td class="small">
+                <OpenWorkloads title="Ingress" names={open?.ingress ?? []} />
+                <OpenWorkloads title="Egress" names={open?.egress ?? []} />
+              </td>
             </tr>
           )}
         </Table>
@@ -44,5 +51,23 @@ export function Isolation({ search }: { readonly search: string }): JSX.Element 
         does not enforce this on a node in shadow mode or without an agent.
       </p>
     </section>
+  );
+}
+
+function OpenWorkloads({
+  title,
+  names,
+}: {
+  readonly title: string;
+  readonly names: readonly string[];
+}): JSX.Element | null {
+  if (names.length === 0) return null;
+  const summary = `${title}: ${formatList(names, MAX_NAMES)}`;
+  if (names.length <= MAX_NAMES) return <div>{summary}</div>;
+  return (
+    <details>
+      <summary>{summary}</summary>
+      {names.slice(MAX_NAMES).join(", ")}
+    </details>
   );
 }

@@ -6,6 +6,8 @@ interface Props<Item> {
   readonly columns: readonly string[];
   /** The titles of the columns that are aligned to the right. */
   readonly numeric?: readonly string[];
+  /** The column by which `items` are in descending order, and the link that sorts by each sortable column. */
+  readonly sort?: { readonly by: string; readonly links: ReadonlyMap<string, string> };
   readonly items: readonly Item[];
   /** The number of rows to show at a time. Defaults to 50. */
   readonly pageSize?: number;
@@ -17,7 +19,15 @@ interface Props<Item> {
  * Renders a paged table. On a narrow screen, each row wraps and the header is hidden. A table with numeric columns
  * scrolls instead, because numbers need their titles.
  */
-export function Table<Item>({ label, columns, numeric, items, pageSize = 50, children }: Props<Item>): JSX.Element {
+export function Table<Item>({
+  label,
+  columns,
+  numeric,
+  sort,
+  items,
+  pageSize = 50,
+  children,
+}: Props<Item>): JSX.Element {
   return (
     <Paged items={items} size={pageSize}>
       {(visible) => (
@@ -26,8 +36,12 @@ export function Table<Item>({ label, columns, numeric, items, pageSize = 50, chi
             <thead>
               <tr>
                 {columns.map((title) => (
-                  <th key={title} class={numeric?.includes(title) ? "number" : undefined}>
-                    {title}
+                  <th
+                    key={title}
+                    class={numeric?.includes(title) ? "number" : undefined}
+                    aria-sort={title === sort?.by ? "descending" : undefined}
+                  >
+                    {sort?.links.has(title) ? <a href={sort.links.get(title) ?? ""}>{title}</a> : title}
                   </th>
                 ))}
               </tr>

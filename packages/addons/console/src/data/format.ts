@@ -18,6 +18,16 @@ export function formatCount(count: number): string {
   return count.toLocaleString("en-US", { maximumFractionDigits: 1 });
 }
 
+/** Formats a size in the largest suitable binary unit, such as `512 B` or `1.5 MiB`. */
+export function formatBytes(bytes: number): string {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
+  const power = Math.max(
+    0,
+    units.findLastIndex((_, i) => bytes >= 1024 ** i),
+  );
+  return `${formatCount(bytes / 1024 ** power)} ${units[power]}`;
+}
+
 /** Formats a count with a noun whose plural ends in "s", such as `1 stream` or `12,345 streams`. */
 export function formatQuantity(count: number, noun: string): string {
   return `${formatCount(count)} ${noun}${count === 1 ? "" : "s"}`;

@@ -5,19 +5,32 @@ import { NodeLink } from "../components/node-link.tsx";
 import { Pending } from "../components/pending.tsx";
 import { SearchInput } from "../components/search-input.tsx";
 import { Table } from "../components/table.tsx";
-import { formatCount, formatDuration } from "../data/format.ts";
+import { formatBytes, formatCount, formatDuration } from "../data/format.ts";
 import { currentValue, usePolled } from "../data/use-polled.ts";
-import { useRoute } from "../data/use-route.ts";
+import { changedHash, useRoute } from "../data/use-route.ts";
 import { hasWords } from "../flows/use-flows.ts";
 
-/** Renders the clients of all reachable Typhas, those with the most lag first. */
+type Client = FleetClientsView["clients"][number];
+
+/** The choices for the URL parameter `sort`. The first is the default. */
+const SORTS = [
+  { id: "lag", title: "Lag", valueOf: clientLagMs },
+  { id: "keys", title: "Keys", valueOf: ({ scopeKeys }: Client) => scopeKeys ?? -1 },
+  { id: "bytes", title: "Sent", valueOf: ({ sentBytes }: Client) => sentBytes ?? -1 },
+] as const;
+const COLUMNS = ["Node", "Typha", "Stream", "Version", "Lag", "Connected", "Keys", "Sent"];
+
+/** Renders the clients of all reachable Typhas. The URL parameters are `search` and `sort`. */
 export function Clients(): JSX.Element {
   const polled = usePolled<FleetClientsView>("/api/v1/fleet/clients");
-  const search = useRoute().query.get("search") ?? "";
+  const { query } = useRoute();
+  const search = query.get("search") ?? "";
+  const { title, valueOf } = SORTS.find(({ id }) => id === query.get("sort")) ?? SORTS[0];
+  const links = new Map(SORTS.map((each) => [each.title, changedHash({ sort: each.id })]));
   const clients = currentValue(polled)?.clients ?? [];
   const matches = clients
     .filter((it) => hasWords([it.hostname, it.peer, it.typha, it.syncer, it.info, it.version].join(" "), search))
-    .sort((a, b) => clientLagMs(b) - clientLagMs(a) || a.hostname.localeCompare(b.hostname));
+    .sort((a, b) => valueOf(b) - valueOf(a) || a.hostname.localeCompare(b.hostname));
   return (
     <section>
       <h2>Clients</h2>
@@ -28,7 +41,7 @@ export function Clients(): JSX.Element {
           {formatCount(matches.length)} of {formatCount(clients.length)}
         </span>
       </div>
-      <Table label="Clients" columns={["Node", "Typha", "Stream", "Version", "Lag", "Connected"]} items={matches}>
+      <Table label="Clients" columns={COLUMNS} numeric={["Keys", "Sent"]} sort={{ by: title, links }} items={matches}>
         {(client) => (
           <tr key={`${client.typha} ${client.connectionId}`}>
             <td>
@@ -46,6 +59,8 @@ export function Clients(): JSX.Element {
               {client.inSnapshot && <div class="dim small">in snapshot</div>}
             </td>
             <td>{formatDuration(Math.max(0, Date.now() - Date.parse(client.connectedAt)))}</td>
+            <td class="number">{client.scopeKeys === undefined ? "–" : formatCount(client.scopeKeys)}</td>
+            <td class="number">{client.sentBytes === undefined ? "–" : formatBytes(client.sentBytes)}</td>
           </tr>
         )}
       </Table>

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { RULE_COUNT_ANNOTATIONS } from "@bulrush/model";
 import type { KV } from "@bulrush/proto";
 import { LoadedGraph } from "./loaded-graph.ts";
-import type { ListedPolicy } from "./policy-list.ts";
+import { type ListedPolicy, matchesSearch } from "./policy-list.ts";
 
 function kv(path: string, value: unknown): KV {
   return { path, value, revision: "1", updateType: "new" };
@@ -22,6 +23,7 @@ function pod(name: string, address: string): KV {
     ipv4_nets: [`${address}/32`],
     ipv6_nets: [],
     labels: labels(name),
+    ports: [{ name: "sql", protocol: "tcp", port: 5432 }],
   });
 }
 
@@ -115,11 +117,12 @@ test("explains valid flows and reports an error for invalid flows", () => {
     result.explanations.map(({ verdict: { verdict, ingress } }) => [verdict, ingress?.policy, ingress?.rule]);
   const byRule = [["allow", "GlobalNetworkPolicy/db-from-web", 0]];
   assert.deepEqual(verdicts(explain("shop/web", " shop/db ", "5432")), byRule);
+  assert.deepEqual(verdicts(explain("shop/web", "db", "sql")), byRule);
   assert.deepEqual(verdicts(explain("shop/web", "shop/db", "80")), [["deny", "GlobalNetworkPolicy/b-late", 0]]);
   const cases: readonly (readonly [ReturnType<LoadedGraph["explain"]>, RegExp])[] = [
     [explain("", "shop/db", "1"), /^No "from" in the flow/],
     [explain("shop/web", "shop/cache", "1"), /^Unknown pod "shop\/cache"/],
-    [explain("shop/web", "db", "1"), /neither namespace\/pod nor an address/],
+    [explain("shop/web", "cache", "1"), /neither namespace\/pod nor an address/],
     [explain("shop/web", "shop/db", "70000"), /^Invalid port "70000"/],
     [explain("shop/web", "service:shop/db", "80"), /^Unknown service "shop\/db"$/],
     [explain("shop/web", "shop/db", ""), /needs a port/],
@@ -131,4 +134,19 @@ test("explains valid flows and reports an error for invalid flows", () => {
   }
   assert.ok(explain("shop/web", "8.8.8.8", "", "icmp").ok, "icmp has no port");
   assert.ok(explain("shop/web", "8.8.8.8", "443", "icmp").ok, "the port is ignored for ICMP");
+});
+
+test("a search for a namespace keeps the global policies that apply to its pods", () => {
+  const policies = loadGraph(KVS)
+    .graph.policies()
+    .flatMap((tier) => tier.policies);
+  const found = policies.filter((each) => matchesSearch(each, "shop")).map(({ id }) => id);
+  assert.ok(found.includes("GlobalNetworkPolicy/b-late"));
+  assert.ok(!found.includes("GlobalNetworkPolicy/a-none"));
+});
+
+test("the rules that one Kubernetes rule converts to have its position in the manifest", () => {
+  const annotations = new Map([[RULE_COUNT_ANNOTATIONS.ingress, "2,1"]]);
+  const { graph } = loadGraph([policy("p", { inbound_rules: [{}, {}, {}], annotations })]);
+  assert.deepEqual(graph.policies()[0]?.policies[0]?.positions.ingress, [0, 0, 1]);
 });

@@ -5,6 +5,7 @@ import {
   type FlowText,
   type FlowVerdict,
   knownEnds,
+  kubectlTargets,
   nodeEndsText,
   parseFlow,
   Services,
@@ -119,20 +120,19 @@ export class LoadedGraph {
   }
 
   explain(input: FlowInput): ExplainResult {
-    // Recorded flows name their ends as `namespace/workload`.
-    const podOf = (name: string): string => this.#explainer.podOf(name) ?? name;
-    const from = podOf(input.from.trim());
-    const to = podOf(input.to.trim());
+    const from = input.from.trim();
+    const to = input.to.trim();
     const text: FlowText = { ...input, from, to, protocol: input.protocol.trim(), port: input.port.trim() };
     const ends = knownEnds(this.#explainer.state, this.#updates);
-    const targets = new Services(this.#explainer.state, ends, this.#updates).targetsOf(text);
+    const services = new Services(this.#explainer.state, ends, this.#updates);
+    const targets = kubectlTargets(text, undefined, this.#explainer, services, this.#updates);
     if ("problem" in targets) return { ok: false, problem: targets.problem };
     const explanations: FlowExplanation[] = [];
     for (const target of targets.flows) {
       const parsed = parseFlow(target, ends);
       if ("problem" in parsed) return { ok: false, problem: parsed.problem };
       try {
-        const flow = { ...input, from, to: String(target.to), port: String(target.port) };
+        const flow = { ...input, from: String(target.from), to: String(target.to), port: String(target.port) };
         const verdict = this.#explainer.explain(parsed.flow, true);
         const notes = [...nodeEndsText(verdict), ...(verdict.notes ?? []), ...(targets.note ? [targets.note] : [])];
         explanations.push({ flow, verdict: { ...verdict, ...(notes.length > 0 && { notes }) } });

@@ -1,8 +1,16 @@
 import { compareStrings, getOrInsert } from "@bulrush/base";
 import { compareOrders, compareTiers, type DataplaneState, isStaged, policyIdText } from "@bulrush/calc";
-import type { Policy, PolicyKey, Rule, Tier, Update } from "@bulrush/model";
+import {
+  type Direction,
+  type Policy,
+  type PolicyKey,
+  type Rule,
+  ruleCounts,
+  type Tier,
+  type Update,
+} from "@bulrush/model";
 import type { TierInfo } from "@bulrush/proto";
-import { isKubernetesPolicy } from "@bulrush/verdict";
+import { isKubernetesPolicy, policyName } from "@bulrush/verdict";
 import { formatPolicyRule, formatSelector } from "./rule-text.ts";
 
 /** A tier with its policies in evaluation order. Plain data, so that the worker can post it to the page. */
@@ -24,11 +32,20 @@ export interface ListedPolicy {
   readonly endpoints: number;
   /** The names of up to 20 endpoints that the policy applies to. */
   readonly examples: readonly string[];
+  /** The namespaces of the pods that the policy applies to. */
+  readonly namespaces: readonly string[];
   /** The flags set on the policy: staged, doNotTrack, preDNAT or applyOnForward. */
   readonly flags: readonly string[];
   /** The formatted ingress rules, or null if the policy does not apply to ingress. */
   readonly ingress: readonly string[] | null;
   readonly egress: readonly string[] | null;
+  /** The position of each rule in the manifest. One Kubernetes rule can convert to several. */
+  readonly positions: Readonly<Record<Direction, readonly number[]>>;
+}
+
+/** Returns whether a lowercase text is in a policy's name or selector, or in a namespace to which the policy applies. */
+export function matchesSearch({ id, selector, namespaces }: ListedPolicy, text: string): boolean {
+  return [policyName(id), selector, ...namespaces].some((each) => each.toLowerCase().includes(text));
 }
 
 /** Endpoints named as examples for one policy. The rest are only counted. */
@@ -66,12 +83,17 @@ function toListedPolicy(key: PolicyKey, value: Policy, endpointNames: readonly s
   const types = (value.types ?? []).map((type) => type.toLowerCase());
   const rules = (direction: string, list: readonly Rule[]): readonly string[] | null =>
     types.length === 0 || types.includes(direction) ? list.map((rule) => formatPolicyRule(rule, isKubernetes)) : null;
+  const positions = (direction: Direction, list: readonly Rule[]): number[] =>
+    ruleCounts(value, direction)?.flatMap((count, position) => Array.from({ length: count }, () => position)) ?? [
+      ...list.keys(),
+    ];
   return {
     id: policyIdText(key),
     order: value.order ?? null,
     selector: formatSelector(value.selector, isKubernetes) || "all()",
     endpoints: endpointNames.length,
     examples: endpointNames.slice(0, MAX_EXAMPLES),
+    namespaces: [...new Set(endpointNames.flatMap((name) => /^([^/]+)\//.exec(name)?.[1] ?? []))],
     flags: [
       ...(isStaged(key) ? ["staged"] : []),
       ...(value.untracked === true ? ["doNotTrack"] : []),
@@ -80,6 +102,10 @@ function toListedPolicy(key: PolicyKey, value: Policy, endpointNames: readonly s
     ],
     ingress: rules("ingress", value.inbound_rules),
     egress: rules("egress", value.outbound_rules),
+    positions: {
+      ingress: positions("ingress", value.inbound_rules),
+      egress: positions("egress", value.outbound_rules),
+    },
   };
 }
 

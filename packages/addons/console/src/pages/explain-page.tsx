@@ -9,7 +9,7 @@ const FIELDS: readonly (readonly [keyof FlowInput, label: string, hint: string])
   ["from", "From", "namespace/pod or address"],
   ["to", "To", "namespace/pod, address, service:namespace/name"],
   ["protocol", "Protocol", "tcp"],
-  ["port", "Port", "443"],
+  ["port", "Port", "443 or a port name"],
 ];
 /** Fields that the form shows only if the URL has them, as some links from the map do. */
 const EXTRA_FIELDS: typeof FIELDS = [

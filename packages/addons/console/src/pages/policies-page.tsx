@@ -1,19 +1,20 @@
-import { isKubernetesPolicy, policyName } from "@bulrush/verdict";
+import type { Direction } from "@bulrush/model";
+import { policyName, ruleLabel } from "@bulrush/verdict";
 import type { JSX } from "preact";
-import { useLayoutEffect, useState } from "preact/hooks";
 import { formatCount } from "../data/format.ts";
 import { routeHash } from "../data/use-route.ts";
-import type { ListedPolicy, ListedTier } from "../graph/policy-list.ts";
+import { type ListedPolicy, type ListedTier, matchesSearch } from "../graph/policy-list.ts";
 import { useGraph } from "../graph/use-graph.ts";
 import { GraphBar } from "../components/graph-bar.tsx";
 import { Isolation } from "../components/isolation.tsx";
 import { Paged } from "../components/paged.tsx";
+import { SearchInput } from "../components/search-input.tsx";
 
 /** The number of policies per tier to show at a time. */
 const PAGE_SIZE = 100;
 
 interface Props {
-  /** URL parameters. `policy` is the ID of a policy to search for and expand. */
+  /** URL parameters. `policy` is the ID of a policy to search for and expand, and `search` is any text. */
   readonly query: URLSearchParams;
 }
 
@@ -21,29 +22,21 @@ interface Props {
 export function PoliciesPage({ query }: Props): JSX.Element {
   const graph = useGraph("policies", null);
   const selectedId = query.get("policy") ?? "";
-  const [search, setSearch] = useState(policyName(selectedId));
-  useLayoutEffect(() => setSearch(policyName(selectedId)), [selectedId]);
+  const search = query.get("search") ?? policyName(selectedId);
   const text = search.trim().toLowerCase();
   const tiers = (graph.value?.result ?? []).map((tier) => ({
     ...tier,
-    policies: tier.policies.filter(
-      ({ id, selector }) =>
-        text === "" || policyName(id).toLowerCase().includes(text) || selector.toLowerCase().includes(text),
-    ),
+    policies: tier.policies.filter((policy) => matchesSearch(policy, text)),
   }));
   return (
     <>
       <GraphBar query={graph} />
       <div class="row bar">
-        <label>
-          Search{" "}
-          <input
-            type="search"
-            value={search}
-            placeholder="name or selector"
-            onInput={({ currentTarget }) => setSearch(currentTarget.value)}
-          />
-        </label>
+        <SearchInput
+          label="Search"
+          placeholder="Name, namespace or selector"
+          replaces={{ name: "policy", text: policyName(selectedId) }}
+        />
       </div>
       <Isolation search={text} />
       {tiers.map((tier) => (
@@ -85,7 +78,7 @@ function Tier({ tier, selectedId }: { readonly tier: ListedTier; readonly select
 
 function PolicyItem({ policy, isOpen }: { readonly policy: ListedPolicy; readonly isOpen: boolean }): JSX.Element {
   return (
-    <details open={isOpen} class={isKubernetesPolicy(policy.id) ? "converted" : undefined}>
+    <details open={isOpen}>
       <summary>
         <span class="name">{policyName(policy.id)}</span> <span class="dim small">order {policy.order ?? "last"}</span>{" "}
         {policy.flags.map((flag) => (
@@ -101,8 +94,8 @@ function PolicyItem({ policy, isOpen }: { readonly policy: ListedPolicy; readonl
         Selects <code>{policy.selector}</code>.{" "}
         <a href={routeHash("flows", { policy: policy.id, routine: "1" })}>Show its flows</a>
       </p>
-      <Rules title="Ingress" rules={policy.ingress} />
-      <Rules title="Egress" rules={policy.egress} />
+      <Rules policy={policy} direction="ingress" />
+      <Rules policy={policy} direction="egress" />
       {policy.examples.length > 0 && (
         <p class="dim small">
           {policy.examples.join(", ")}
@@ -113,7 +106,9 @@ function PolicyItem({ policy, isOpen }: { readonly policy: ListedPolicy; readonl
   );
 }
 
-function Rules({ title, rules }: { readonly title: string; readonly rules: readonly string[] | null }): JSX.Element {
+function Rules({ policy, direction }: { readonly policy: ListedPolicy; readonly direction: Direction }): JSX.Element {
+  const rules = policy[direction];
+  const title = direction === "ingress" ? "Ingress" : "Egress";
   if (rules === null) return <p class="dim">{title}: not covered by this policy</p>;
   return (
     <>
@@ -121,10 +116,10 @@ function Rules({ title, rules }: { readonly title: string; readonly rules: reado
       {rules.length === 0 ? (
         <p class="dim">No rules. This policy allows no traffic in this direction.</p>
       ) : (
-        <ol start={0} class="rules">
+        <ol class="rules">
           {rules.map((rule, i) => (
             <li key={i}>
-              <code>{rule}</code>
+              <span class="dim">{ruleLabel(direction, policy.positions[direction][i] ?? i)}</span> <code>{rule}</code>
             </li>
           ))}
         </ol>

@@ -1,8 +1,7 @@
-import type { FlowText } from "@bulrush/verdict";
+import { type FlowText, qualifiedEnd } from "@bulrush/verdict";
 import type { Arguments } from "../cli/command.ts";
 import { usageError } from "../errors.ts";
 import type { SourcedVerdict } from "../flow/find-source.ts";
-import { qualifiedEnd } from "../flow/kubectl-names.ts";
 import { queryAgent } from "./agent-client.ts";
 
 /**

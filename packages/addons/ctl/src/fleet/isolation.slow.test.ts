@@ -64,7 +64,10 @@ test("status shows the isolated workloads of each namespace, the most open first
   typha.connectAgent("node-a");
   const { isolation } = JSON.parse(await status("--wait", "-ojson")) as { isolation: IsolationView };
   const expected = CASES.map(([namespace, ingress, egress]) => ({ namespace, workloads: 1, ingress, egress }));
-  assert.deepEqual(isolation.namespaces, expected);
+  assert.deepEqual(
+    isolation.namespaces.map(({ open: _open, ...counts }) => counts),
+    expected,
+  );
   const text = await status();
   assert.match(text, /^Isolation: +4 of 11 workloads isolated for ingress, 2 for egress\n\nNAMESPACE/m);
   assert.match(text, /^no-policy +1 +0 +0$[^]*^any-pod +1 +1 +0$[^]*and 1 more namespace;/m);

@@ -6,12 +6,12 @@ import {
   type FlowVerdict,
   type KnownEnds,
   knownEnds,
+  kubectlTargets,
   Services,
 } from "@bulrush/verdict";
 import type { PodResource, Update } from "@bulrush/model";
 import type { EvaluatedState } from "../input/cluster-state.ts";
 import { deletedByStaged } from "./deleted-by-staged.ts";
-import { kubectlTargets } from "./kubectl-names.ts";
 
 /** Evaluates flows against one cluster state, loaded from manifests or a datastore. */
 export interface StateExplainer {

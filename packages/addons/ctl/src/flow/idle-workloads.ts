@@ -2,7 +2,7 @@
 import { assumeCluster, planPodAddresses, readWorkload, type RepositoryResource } from "@bulrush/analysis/repository";
 import { hasCode } from "@bulrush/base";
 import type { KubernetesDatastoreConfig } from "@bulrush/datastore";
-import type { FlowText } from "@bulrush/verdict";
+import { type FlowText, qualifiedEnd } from "@bulrush/verdict";
 import type { CommandIo } from "../cli/io.ts";
 import type { EvaluatedState } from "../input/cluster-state.ts";
 import { convertManifests, NO_FILE } from "../input/manifests.ts";
@@ -10,7 +10,6 @@ import { NO_REPOSITORY } from "../input/repository.ts";
 import { listCollection } from "../preflight/read-cluster.ts";
 import { findDatastore } from "../standalone/find-host.ts";
 import type { StateExplainer } from "./explain-input.ts";
-import { qualifiedEnd } from "./kubectl-names.ts";
 
 const GROUP_BY_KIND = { CronJob: "batch", Job: "batch", Deployment: "apps", StatefulSet: "apps" };
 

@@ -1,8 +1,7 @@
 /** Makes `explain` say what it cannot know if the user may read only a part of the cluster. */
-import type { Flow, FlowText } from "@bulrush/verdict";
+import { type Flow, type FlowText, qualifiedEnd } from "@bulrush/verdict";
 import { type Unread, unreadText } from "../cluster/access.ts";
 import type { SourcedVerdict } from "./find-source.ts";
-import { qualifiedEnd } from "./kubectl-names.ts";
 
 const ADVICE = '"bulrushctl flows" shows the verdicts that the nodes recorded';
 /** Matches `shop/web`, `service:shop/web` and `web.shop.svc`. */

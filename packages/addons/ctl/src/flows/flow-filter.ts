@@ -8,11 +8,11 @@ import {
   peerName,
   type RecordedFlow,
 } from "@bulrush/proto/flows";
+import { qualifiedEnd } from "@bulrush/verdict";
 import { namespaceOption } from "../cli/cluster-options.ts";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import { parseChoice, parsePortOption } from "../cli/option-values.ts";
 import { usageError } from "../errors.ts";
-import { qualifiedEnd } from "../flow/kubectl-names.ts";
 
 const VERDICTS = flowQuery.entries.verdict.wrapped.options;
 const ENDS = { workload: ["source", "destination"], from: ["source"], to: ["destination"] } as const;

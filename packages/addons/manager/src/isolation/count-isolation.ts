@@ -136,8 +136,12 @@ function* countNamespace(cluster: Cluster, namespace: string, selects: Selects):
     workloads.set(owner, { ingress: pod.ingress && others.ingress, egress: pod.egress && others.egress });
     yield;
   }
-  const count = (direction: Direction): number => [...workloads.values()].filter((each) => each[direction]).length;
-  return { namespace, workloads: workloads.size, ingress: count("ingress"), egress: count("egress") };
+  const names = [...workloads.keys()].sort(compareStrings);
+  const openFor = (direction: Direction): string[] =>
+    names.filter((name) => !workloads.get(name)?.[direction]).map((name) => name.slice(name.indexOf("/") + 1));
+  const open = { ingress: openFor("ingress"), egress: openFor("egress") };
+  const { size } = workloads;
+  return { namespace, workloads: size, ingress: size - open.ingress.length, egress: size - open.egress.length, open };
 }
 
 function isolationOf(

@@ -111,7 +111,12 @@ test("the counts of random clusters agree with the verdicts of explain", async (
       const workloads = [...Map.groupBy(members, ({ owner }) => owner).values()];
       const count = (direction: Direction): number =>
         workloads.filter((replicas) => replicas.every(({ name }) => isIsolated(explainer, name, direction))).length;
-      return { namespace, workloads: workloads.length, ingress: count("ingress"), egress: count("egress") };
+      const openFor = (direction: Direction): string[] => {
+        const open = members.filter(({ name }) => !isIsolated(explainer, name, direction));
+        return [...new Set(open.map(({ owner }) => owner))].sort();
+      };
+      const open = { ingress: openFor("ingress"), egress: openFor("egress") };
+      return { namespace, workloads: workloads.length, ingress: count("ingress"), egress: count("egress"), open };
     });
     assert.deepEqual(new Set((await readerOf(updates)()).namespaces), new Set(expected));
   });
@@ -127,9 +132,13 @@ test("at the deadline of a trial, only the previous version isolates", async () 
     policy("changed", { ...closed, rollback: { deadlineMs, previous: { ...closed, types: ["egress"] } } }),
   ];
   const read = readerOf([...namespaceOf("a"), pod("a", "web", 0), ...trials.map(stored)], clock);
-  assert.deepEqual((await read()).namespaces, [{ namespace: "a", workloads: 1, ingress: 1, egress: 1 }]);
+  assert.deepEqual((await read()).namespaces, [
+    { namespace: "a", workloads: 1, ingress: 1, egress: 1, open: { ingress: [], egress: [] } },
+  ]);
   await clock.advance(1000);
-  assert.deepEqual((await read()).namespaces, [{ namespace: "a", workloads: 1, ingress: 0, egress: 1 }]);
+  assert.deepEqual((await read()).namespaces, [
+    { namespace: "a", workloads: 1, ingress: 0, egress: 1, open: { ingress: ["web"], egress: [] } },
+  ]);
 });
 
 test("a slow count lets other work run, and its callers share the result for a while", async (t) => {
