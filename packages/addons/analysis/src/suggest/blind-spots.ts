@@ -24,9 +24,9 @@ export function blindFlowText({ source, destination, domain, protocol, port }: R
 }
 
 /** Returns the message "TITLE: a, b", or none if there are no names. */
-export function listed(title: string, names: Iterable<string>): string[] {
+export function listed(title: string, names: Iterable<string>, max = 8): string[] {
   const sorted = [...new Set(names)].sort();
-  return sorted.length === 0 ? [] : [`${title}: ${formatList(sorted, 8)}`];
+  return sorted.length === 0 ? [] : [`${title}: ${formatList(sorted, max)}`];
 }
 
 /** Returns warnings that each have an action, the most important first. */

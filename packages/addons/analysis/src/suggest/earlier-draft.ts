@@ -1,10 +1,9 @@
-import { convertResources } from "@bulrush/convert";
 import { CALICO_V3, type Policy, type Resource, ROLLBACK_ANNOTATIONS, sameValue, type Update } from "@bulrush/model";
 import type { FlowPeer, RecordedFlow } from "@bulrush/proto/flows";
-import { Replayer } from "../replay/replayer.ts";
+import type { Replayer } from "../replay/replayer.ts";
 import { objectAt } from "../repository/object-at.ts";
-import { DRAFT_LABEL, type DraftPolicy, selectorField } from "./policy-yaml.ts";
-import type { KnownState } from "./surroundings.ts";
+import { type AppliedPolicies, isDraft } from "./applied-policies.ts";
+import { type DraftPolicy, selectorField } from "./policy-yaml.ts";
 
 /**
  * The drafts that have been applied in a namespace. A new draft extends them, so it must tell a flow that they do not
@@ -15,35 +14,26 @@ export class EarlierDraft {
   readonly #drafts: ReadonlyMap<Resource, Update>;
   /** The policies whose names are in use. A draft whose creation was reverted frees its name. */
   readonly taken: readonly Resource[];
-  /** The state without the drafts. */
+  /** The global policies, and the namespace's without the drafts. */
   readonly others: readonly Update[];
   /** Replays flows against the whole state. */
   readonly current: Replayer;
   readonly #onlyDrafts: Replayer;
   readonly #withoutDrafts: Replayer;
 
-  constructor(namespace: string, state: KnownState) {
-    const policies = state.resources.filter(
-      ({ resource: { kind, metadata } }) => kind.endsWith("Policy") && metadata.namespace === namespace,
-    );
-    const byPath = new Map(state.updates.map((update) => [update.path, update]));
+  constructor(namespace: string, applied: AppliedPolicies) {
+    const policies = applied.resources.get(namespace) ?? [];
     const drafts = new Map<Resource, Update>();
-    for (const entry of policies) {
-      if (!isDraft(entry.resource)) continue;
-      for (const { key, path } of convertResources([entry]).updates) {
-        const stored = key.type === "Policy" ? byPath.get(path) : undefined;
-        if (stored !== undefined) drafts.set(entry.resource, stored);
-      }
+    for (const policy of policies) {
+      const stored = applied.drafts.get(policy);
+      if (stored !== undefined) drafts.set(policy, stored);
     }
     this.#drafts = drafts;
-    this.taken = policies.map(({ resource }) => resource).filter((each) => !isDraft(each) || this.#drafts.has(each));
-    const own = new Set(this.#drafts.values());
-    this.others = state.updates.filter((update) => !own.has(update));
-    this.current = new Replayer(state);
-    this.#withoutDrafts = own.size === 0 ? this.current : new Replayer({ updates: this.others });
-    this.#onlyDrafts = new Replayer({
-      updates: state.updates.filter((each) => each.key.type !== "Policy" || own.has(each)),
-    });
+    this.taken = policies.filter((each) => !isDraft(each) || drafts.has(each));
+    this.others = ["", namespace].flatMap((scope) => applied.others.get(scope) ?? []);
+    this.current = applied.current;
+    this.#withoutDrafts = applied.withoutDrafts;
+    this.#onlyDrafts = applied.onlyDrafts;
   }
 
   /** Returns the names of the drafts that will be reverted unless they are confirmed. */
@@ -95,16 +85,12 @@ export class EarlierDraft {
     if (this.#drafts.size === 0) return false;
     const { verdict, matches } = this.#onlyDrafts.replay(flow);
     if (verdict !== "allow") return false;
-    return isDrafted || matches.some(({ policy }) => this.#onlyDrafts.state.policies.has(policy));
+    if (isDrafted && !this.isDenied(flow)) return true;
+    return matches.some(({ policy }) => this.#onlyDrafts.state.policies.has(policy));
   }
 }
 
 /** Returns whether only the namespace of one end of a flow is known. */
 function hasHiddenPeer({ source, destination }: RecordedFlow): boolean {
   return [source, destination].some(({ kind, labels }) => kind === "hidden" && labels === undefined);
-}
-
-/** Returns whether a resource is a policy that `suggest` drafted. */
-export function isDraft({ kind, metadata }: Resource): boolean {
-  return kind === "NetworkPolicy" && metadata.labels?.[DRAFT_LABEL.key] === DRAFT_LABEL.value;
 }

@@ -150,13 +150,13 @@ function trafficOf({ protocol, port, icmp }: RecordedFlow): readonly DraftTraffi
 }
 
 /** Returns whether a flow came from outside through a node port or load balancer, directly or through another node. */
-function isPublic(flow: RecordedFlow, { services, workloads }: Surroundings): boolean {
+function isPublic(flow: RecordedFlow, { services, exposed, workloads }: Surroundings): boolean {
   const { direction, source, destination, service } = flow;
   const mayBeForwarded = source.kind === "node" && source.name !== flow.node && service === undefined;
   if (direction === "egress" || (source.kind !== "external" && !mayBeForwarded)) return false;
   if (service !== undefined) return services.get(service.name ?? "")?.isExposed ?? true;
-  return services.values().some(({ isExposed, isLocal, backends, ports }) => {
-    if (!isExposed) return false;
+  const candidates = exposed.get(destination.namespace) ?? [];
+  return candidates.some(({ isLocal, backends, ports }) => {
     // With `externalTrafficPolicy: Local`, no node forwards a client to another node.
     if (isLocal && mayBeForwarded) return false;
     const isBackend = backends.some((backend) => backend === workloads.of(destination));

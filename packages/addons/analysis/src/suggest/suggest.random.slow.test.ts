@@ -127,14 +127,14 @@ function* randomFlows(choose: Choices): Generator<RecordedFlow> {
 test("after a rollout, a draft allows exactly the real traffic and DNS, and needs each of its rules", () => {
   const choose = new Choices(testRandom);
   const state = { resources: [], updates: convertResources([]).updates };
-  const input = { namespace: "shop", kind: "kubernetes", fromMs: 0, state } as const;
+  const input = { namespaces: ["shop"], kind: "kubernetes", fromMs: 0, state } as const;
   const works = ({ answered, count, protocol, decision }: RecordedFlow): boolean =>
     (answered > 0 || (protocol === "udp" && count > 1)) && decision.verdict === "allow";
   for (let round = 0; round < (IS_LONG ? 500 : 20); round++) {
     const flows = [...randomFlows(choose)].filter((flow) => endsOf(flow)[0].namespace === "shop");
-    const { yaml, broken, problems } = suggestPolicies({ ...input, flows });
+    const { yaml, broken, problems } = suggestPolicies({ ...input, flows })[0] ?? assert.fail();
     assert.deepEqual([broken, problems], [[], []], yaml);
-    assert.equal(suggestPolicies({ ...input, flows: flows.toReversed() }).yaml, yaml);
+    assert.equal(suggestPolicies({ ...input, flows: flows.toReversed() })[0]?.yaml, yaml);
     const specs = parseManifest(yaml, "draft").resources.map(({ resource }) => resource.spec as Spec);
     const working = flows.filter(works);
     const active = new Set(working.map((flow) => endsOf(flow)[0]));
@@ -150,6 +150,6 @@ test("after a rollout, a draft allows exactly the real traffic and DNS, and need
       assert.ok(!needed.every((flow) => isAllowed(specs, flow, rule)), `${JSON.stringify(rule)}\n${yaml}`);
     const { resources } = parseManifest(yaml, "draft");
     const applied = { resources, updates: convertResources(resources).updates };
-    assert.equal(suggestPolicies({ ...input, flows, state: applied }).yaml, "", yaml);
+    assert.equal(suggestPolicies({ ...input, flows, state: applied })[0]?.yaml, "", yaml);
   }
 });

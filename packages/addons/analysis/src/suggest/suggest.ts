@@ -1,32 +1,36 @@
-import { compareStrings, formatList, pushAll } from "@bulrush/base";
+import { compareStrings, formatList, getOrInsert, pluralize, pushAll } from "@bulrush/base";
 import { isStaged } from "@bulrush/calc";
 import { convertResources, formatProblem } from "@bulrush/convert";
 import { parseManifest } from "@bulrush/datastore/manifests";
-import { formatAddress, isHostCidr, parseAddress } from "@bulrush/ip";
-import { hasPorts, objectName, type Policy, type Update } from "@bulrush/model";
-import { type FlowPeer, labelVariants, localEnd, type RecordedFlow } from "@bulrush/proto/flows";
-import { protocolText } from "@bulrush/verdict";
+import { formatAddress, isHostCidr } from "@bulrush/ip";
+import { objectName, type Policy, type Update } from "@bulrush/model";
+import { labelVariants, localEnd, type RecordedFlow } from "@bulrush/proto/flows";
 import { DIRECTIONS } from "../lint/policy-view.ts";
 import { realTraffic, replayChange } from "../replay/change-replay.ts";
 import { withKnownDomains } from "../replay/known-domains.ts";
 import type { Registration } from "../repository/registrations.ts";
 import type { Replayer } from "../replay/replayer.ts";
+import { type AppliedPolicies, appliedPolicies } from "./applied-policies.ts";
 import { blindSpots, blindFlowText, listed, type Subject } from "./blind-spots.ts";
 import { EarlierDraft } from "./earlier-draft.ts";
+import { isTrusted, type Omission, omissionMessages, omissionOf } from "./omissions.ts";
 import { flowsToOtherBackends } from "./other-backends.ts";
 import { withFreeNames } from "./policy-names.ts";
 import { type DraftPolicy, policyYaml } from "./policy-yaml.ts";
 import { platformRules, unresolvedRegistrations } from "./platform-rules.ts";
-import { findResolvers } from "./resolvers.ts";
-import { allows, nameOf, remoteEnd, type DraftRule, rulesFor } from "./rules.ts";
+import { Repair } from "./repair.ts";
+import { type DraftResolvers, findResolvers } from "./resolvers.ts";
+import { allows, isLookup, nameOf, remoteEnd, type DraftRule, rulesFor } from "./rules.ts";
 import { type KnownState, type Surroundings, surroundingsOf } from "./surroundings.ts";
 import { selectsAnyPod } from "./workloads.ts";
 
 export interface SuggestInput {
-  readonly namespace: string;
+  readonly namespaces: readonly string[];
+  /** Whether to also allow the connections that worked in the period, and now only lack an Allow rule. */
+  readonly repairs?: boolean;
   /** The only kind to draft. By default, Calico policies have what Kubernetes ones cannot say. */
   readonly kind?: DraftPolicy["kind"] | undefined;
-  /** The flows with either end in the namespace, in any order. */
+  /** The flows with either end in the namespaces, in any order. */
   readonly flows: readonly RecordedFlow[];
   /** The start of the observed period, in Unix milliseconds. */
   readonly fromMs: number;
@@ -37,12 +41,15 @@ export interface SuggestInput {
 
 /** The messages contain text from nodes, which the caller must escape. */
 export interface Draft {
+  readonly namespace: string;
   /** One document for each policy that is new or changed. */
   readonly yaml: string;
   readonly policies: number;
   readonly hasCalicoPolicies: boolean;
   /** Whether existing rules may or may not allow a flow, because the user may not read its peer. */
   readonly hasUndecidedFlows: boolean;
+  /** Whether a flow has no rule because a policy denies or denied it. */
+  readonly hasDeniedFlows: boolean;
   /** The number of workloads that have traffic. */
   readonly workloads: number;
   /** Why the draft would be refused, such as an exceeded budget. */
@@ -55,20 +62,32 @@ export interface Draft {
   readonly notes: readonly string[];
 }
 
-const PROTOCOLS: ReadonlySet<string> = new Set(Array.from({ length: 255 }, (_, i) => protocolText(i + 1)));
+/** What the drafts of all namespaces share. Computing it for each would take quadratic time. */
+interface Shared {
+  readonly input: SuggestInput;
+  readonly cluster: Surroundings;
+  readonly resolvers: DraftResolvers;
+  readonly applied: AppliedPolicies;
+  readonly repair: Repair | undefined;
+  /** Has every label variant of the recorded flows. */
+  readonly isTrafficByFlow: ReadonlyMap<RecordedFlow, boolean>;
+  /** Those variants, by the namespace of either end. */
+  readonly flows: ByNamespace;
+  readonly withInferredDomain: ByNamespace;
+}
 
-/** Why a flow has no rule. A reason without a text needs no attention. */
-const OMISSIONS = {
-  ignored: "",
-  denied: "No rule for connections that were denied, or that the current policies deny",
-  uncertain: "No rule for flows with an unknown or unverified end. Add rules, or exclude them with --since",
-  stray: "No rule for datagrams that got no reply and were not repeated, or look like a scan. Add one if you need",
-  local: "No rule for clients on a pod's own node, which need none. Add one if they can run on another node",
-};
+type ByNamespace = ReadonlyMap<string | undefined, readonly RecordedFlow[]>;
 
-/** Drafts the policies of a namespace, and replays the flows against them. See docs/design/flows.md. */
-export function suggestPolicies(input: SuggestInput): Draft {
-  const { namespace, state } = input;
+/** The policies of a namespace, whose description needs the replay of all drafts. */
+interface UncheckedDraft {
+  readonly namespace: string;
+  readonly yaml: string;
+  describe(check: DraftCheck): Draft;
+}
+
+/** Returns a draft for each namespace, and replays the flows against all of them together. See docs/design/flows.md. */
+export function suggestPolicies(input: SuggestInput): Draft[] {
+  const { namespaces, state } = input;
   const recorded = withKnownDomains(input.flows);
   const withInferredDomain = input.flows.filter((flow, index) => flow !== recorded[index]);
   const traffic = realTraffic(recorded);
@@ -77,50 +96,102 @@ export function suggestPolicies(input: SuggestInput): Draft {
     for (const variant of labelVariants(flow)) isTrafficByFlow.set(variant, traffic.has(flow));
   }
   const flows = [...isTrafficByFlow.keys()];
-  const cluster = surroundingsOf(state, flows.filter(isTrusted));
-  const earlier = new EarlierDraft(namespace, state);
+  const trusted = flows.filter(isTrusted);
+  const cluster = surroundingsOf(state, trusted);
+  const applied = appliedPolicies(state);
+  const shared = {
+    input,
+    cluster,
+    resolvers: findResolvers(state, trusted, cluster),
+    applied,
+    repair: input.repairs ? new Repair(state.updates, applied.current) : undefined,
+    isTrafficByFlow,
+    flows: byEitherNamespace(flows),
+    withInferredDomain: byEitherNamespace(withInferredDomain),
+  };
+  const drafts = namespaces.map((namespace) => draftNamespace(namespace, shared));
+  const checkOf = checkDrafts(drafts, input);
+  return drafts.map((draft) => draft.describe(checkOf(draft.namespace)));
+}
+
+function byEitherNamespace(flows: readonly RecordedFlow[]): ByNamespace {
+  const groups = new Map<string | undefined, RecordedFlow[]>();
+  for (const flow of flows) {
+    const namespaces = new Set([flow.source.namespace, flow.destination.namespace]);
+    for (const namespace of namespaces) getOrInsert(groups, namespace, () => []).push(flow);
+  }
+  return groups;
+}
+
+/** A rule that allows one node allows all nodes, so messages do not tell them apart. */
+function textOf(flow: RecordedFlow): string {
+  return blindFlowText(flow).replace(/^node:\S+/, "a node");
+}
+
+function draftNamespace(namespace: string, shared: Shared): UncheckedDraft {
+  const { input, cluster, resolvers, repair, isTrafficByFlow } = shared;
+  const flows = shared.flows.get(namespace) ?? [];
+  const earlier = new EarlierDraft(namespace, shared.applied);
+  const deniedThen = new Set(flows.filter(({ decision }) => decision.verdict === "deny").map(textOf));
+  const denialOf = (flow: RecordedFlow): Omission | undefined => {
+    if (repair === undefined) return earlier.isDeniedByOthers(flow) ? "deniedNow" : undefined;
+    // A sender's node allows the datagrams that the receiver's node denies.
+    if (flow.answered === 0 && deniedThen.has(textOf(flow)) && earlier.isDenied(flow)) return "denied";
+    const isBlocked = earlier.isDeniedByOthers(flow) ? !repair.lacksOnlyAllow(flow) : repair.isDeniedByPeer(flow);
+    return isBlocked ? "blocked" : undefined;
+  };
   const isAllowed = (flow: RecordedFlow): boolean => !earlier.isDeniedByOthers(flow);
   // A pod's rules come from the flows that its own node recorded, because another node could forge the remote end.
   const own = flows.filter((flow) => localEnd(flow).kind === "workload" && localEnd(flow).namespace === namespace);
   const byOmission = Map.groupBy(own, (flow) => {
     const omission = omissionOf(flow, isTrafficByFlow.get(flow) === true, cluster);
-    if (omission !== undefined) return omission;
-    return isAllowed(flow) ? undefined : "denied";
+    if (omission === "unanswered" && deniedThen.has(textOf(flow))) return "denied";
+    return omission ?? denialOf(flow);
   });
   const usable = byOmission.get(undefined) ?? [];
-  const expected = flowsToOtherBackends(usable, flows, cluster).filter(isAllowed);
+  const expected = flowsToOtherBackends(usable, flows, cluster).filter((flow) => denialOf(flow) === undefined);
+  const repaired = new Set(repair ? [...usable, ...expected].filter((flow) => !isAllowed(flow)) : []);
   const subjects = subjectsOf(namespace, [...usable, ...expected], cluster);
-  const resolvers = findResolvers(state, flows.filter(isTrusted), cluster);
-  const platform = { resolvers, registrations: input.registrations ?? [], isAllowed };
+  const registrations = input.registrations ?? [];
   const deniedNeeds: string[] = [];
   const unnamed = subjects.flatMap((subject) => {
+    // A workload whose lookups are repaired gets the usual rule for DNS. No other rule goes beyond what worked.
+    const repairsDns = subject.flows.some(
+      (flow) => repaired.has(flow) && flow.direction === "egress" && isLookup(flow),
+    );
+    const mayAllow = (flow: RecordedFlow): boolean =>
+      isAllowed(flow) || (repairsDns && flow.direction === "egress" && denialOf(flow) === undefined);
+    const platform = { resolvers, registrations, isAllowed: mayAllow };
     const { rules, denied } = platformRules(subject, platform, cluster);
     pushAll(deniedNeeds, denied);
     return policiesOf(subject, rules, input, cluster, earlier);
   });
-  const policies = withFreeNames(unnamed, earlier.taken, state);
+  const policies = withFreeNames(unnamed, earlier.taken, input.state);
   const undecided = usable.filter((flow) => earlier.selectsHiddenPeer(flow));
   const yaml = policies.map((policy) => policyYaml(policy, namespace)).join("---\n");
 
-  const { problems, broken, uncertain } = checkDraft(yaml, input);
-  // A rule that allows one node allows all nodes, so messages do not tell them apart.
-  const textOf = (flow: RecordedFlow): string => blindFlowText(flow).replace(/^node:\S+/, "a node");
   const drafted = new Set(usable.map(textOf));
-  const omitted = (reason: keyof typeof OMISSIONS, more: readonly RecordedFlow[] = []): string[] => {
+  const omitted = (reason: Omission, more: readonly RecordedFlow[] = []): string[] => {
     const omittedFlows = [...(byOmission.get(reason) ?? []), ...more];
     const withoutRule = new Set(omittedFlows.map(textOf)).difference(drafted);
-    return listed(OMISSIONS[reason], withoutRule);
+    return omissionMessages(reason, withoutRule);
   };
-  return {
+  const denials = [...omitted("denied"), ...omitted("deniedNow"), ...omitted("blocked")];
+  const repairs = new Set([...repaired].map(textOf));
+  const withInferredDomain = shared.withInferredDomain.get(namespace) ?? [];
+  const describe = ({ problems, broken, uncertain }: DraftCheck): Draft => ({
+    namespace,
     yaml,
     policies: policies.length,
     hasCalicoPolicies: policies.some(({ kind }) => kind === "calico"),
     hasUndecidedFlows: undecided.length > 0,
+    hasDeniedFlows: denials.length > 0,
     workloads: subjects.length,
     problems,
     broken,
     notes: [
-      ...omitted("denied"),
+      ...denials,
+      ...omitted("unanswered"),
       ...listed(
         "No rule for addresses that a drafted domain name covers. Add one if a client dials the address itself",
         input.kind === "kubernetes" ? [] : withInferredDomain.map(blindFlowText),
@@ -128,13 +199,18 @@ export function suggestPolicies(input: SuggestInput): Draft {
     ],
     warnings: [
       ...listed(
+        `New rules allow ${pluralize(repairs.size, "connection")} that worked in the period and that the current policies deny. Delete the rule of any that you closed on purpose`,
+        repairs,
+        Infinity,
+      ),
+      ...listed(
         "The output relies on an unconfirmed trial. Confirm both together, or roll it back and draft again",
         policies.length > 0 ? earlier.pending() : [],
       ),
       ...omitted("uncertain", uncertain),
       ...listed(
         "New rules allow what the applied draft denies. If you denied it on purpose, delete them or use --since",
-        usable.filter((flow) => earlier.isDenied(flow)).map(textOf),
+        usable.filter((flow) => !repaired.has(flow) && earlier.isDenied(flow)).map(textOf),
       ),
       ...listed(
         'Whether the existing rules allow peers that you may not read is unknown, and a new rule could widen them. Check with "bulrushctl flows --verdict deny"',
@@ -143,13 +219,13 @@ export function suggestPolicies(input: SuggestInput): Draft {
       ...listed("Other policies deny traffic that Kubernetes needs, so it gets no rule. Review them for", deniedNeeds),
       ...listed(
         "The API server calls Services whose target port is unknown. Allow that port from any address",
-        unresolvedRegistrations(namespace, platform.registrations, cluster),
+        unresolvedRegistrations(namespace, registrations, cluster),
       ),
       ...listed(
         "Neither the record nor the readable objects show the cluster's resolver. Check that it is",
         resolvers.isAssumed && policies.length > 0 ? [resolvers.servers.service] : [],
       ),
-      ...blindSpots(input, subjects, policies, cluster),
+      ...blindSpots({ namespace, fromMs: input.fromMs }, subjects, policies, cluster),
       ...omitted("local"),
       ...omitted("stray"),
       ...listed(
@@ -157,7 +233,8 @@ export function suggestPolicies(input: SuggestInput): Draft {
         allowingPolicies(earlier.others, subjects, earlier.current),
       ),
     ],
-  };
+  });
+  return { namespace, yaml, describe };
 }
 
 interface DraftCheck extends Pick<Draft, "problems" | "broken"> {
@@ -165,11 +242,22 @@ interface DraftCheck extends Pick<Draft, "problems" | "broken"> {
   readonly uncertain: readonly RecordedFlow[];
 }
 
-/** Validates the text of a draft, and replays the recorded flows against the state with the draft applied. */
-function checkDraft(yaml: string, { state, flows }: SuggestInput): DraftCheck {
-  const parsed = parseManifest(yaml, "draft");
-  const converted = convertResources(parsed.resources);
-  const added = converted.updates.filter(({ key }) => key.type === "Policy");
+/**
+ * Validates the text of the drafts, and replays the recorded flows against the state with all of them applied.
+ * Returns a function that gives the findings for one namespace.
+ */
+function checkDrafts(
+  drafts: readonly UncheckedDraft[],
+  { state, flows }: SuggestInput,
+): (namespace: string) => DraftCheck {
+  const problems = new Map<string, string[]>();
+  const added = drafts.flatMap(({ namespace, yaml }) => {
+    const parsed = parseManifest(yaml, "draft");
+    const converted = convertResources(parsed.resources);
+    const errors = [...parsed.problems, ...converted.problems].filter(({ severity }) => severity === "error");
+    problems.set(namespace, errors.map(formatProblem));
+    return converted.updates.filter(({ key }) => key.type === "Policy");
+  });
   const addedPaths = new Set(added.map(({ path }) => path));
   const kept = state.updates.filter(({ path }) => !addedPaths.has(path));
   const after = { updates: [...kept, ...added] };
@@ -179,46 +267,13 @@ function checkDraft(yaml: string, { state, flows }: SuggestInput): DraftCheck {
   );
   const { broken, unknown } = replayChange(state, after, verified);
   const mayBreak = unverified.length === 0 ? [] : replayChange(state, after, unverified).broken;
-  const errors = [...parsed.problems, ...converted.problems].filter(({ severity }) => severity === "error");
-  return {
-    problems: errors.map(formatProblem),
-    broken: broken.map(({ flow }) => blindFlowText(flow)),
-    uncertain: [...unknown, ...mayBreak].map(({ flow }) => flow),
-  };
-}
-
-/**
- * Returns false for a flow that could widen its rule: a quote in a label would end a Calico selector's string, and a
- * rule without a valid protocol or port would allow all.
- */
-function isTrusted({ unverified, source, destination, protocol, port = 0 }: RecordedFlow): boolean {
-  const isValidPort = hasPorts(protocol) ? port > 0 && port <= 65_535 : port === 0;
-  return !unverified && PROTOCOLS.has(protocol) && isValidPort && [source, destination].every(isWellFormed);
-}
-
-function isWellFormed({ kind, address, namespace = "", labels }: FlowPeer): boolean {
-  if (kind !== "hidden" && parseAddress(address) === undefined) return false;
-  if (kind === "workload" && labels === undefined) return false;
-  const selectorTexts = [namespace, ...Object.entries(labels ?? {}).flat()];
-  return /^[\w./-]*$/.test(selectorTexts.join(""));
-}
-
-function omissionOf(
-  flow: RecordedFlow,
-  isTraffic: boolean,
-  { workloads }: Surroundings,
-): keyof typeof OMISSIONS | undefined {
-  const { source, destination, decision, protocol, port = 0 } = flow;
-  if (decision.verdict === "deny") return decision.builtIn === undefined ? "denied" : "ignored";
-  if (!isTraffic) return protocol === "udp" ? "stray" : "ignored";
-  if (!isTrusted(flow) || remoteEnd(flow).kind === "unknown") return "uncertain";
-  // The kubelet does not probe through a Service, so a client that uses one may also run on another node.
-  const isDirectFromOwnNode = source.kind === "node" && source.name === flow.node && flow.service === undefined;
-  if (isDirectFromOwnNode) {
-    const isProbe = protocol === "tcp" && workloads.of(destination)?.probePorts?.includes(port);
-    return isProbe ? "ignored" : "local";
-  }
-  return source.address === destination.address && decision.policy === "" ? "local" : undefined;
+  const brokenFlows = byEitherNamespace(broken.map(({ flow }) => flow));
+  const uncertainFlows = byEitherNamespace([...unknown, ...mayBreak].map(({ flow }) => flow));
+  return (namespace) => ({
+    problems: problems.get(namespace) ?? [],
+    broken: brokenFlows.get(namespace)?.map(blindFlowText) ?? [],
+    uncertain: uncertainFlows.get(namespace) ?? [],
+  });
 }
 
 /** Returns one subject for each distinct selector of the workloads that have flows and still exist. */

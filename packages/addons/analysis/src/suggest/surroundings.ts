@@ -54,6 +54,8 @@ export interface Surroundings {
   readonly workloads: Workloads;
   /** By `namespace/name`. */
   readonly services: ReadonlyMap<string, Service>;
+  /** The exposed Services, by namespace. */
+  readonly exposed: ReadonlyMap<string | undefined, readonly Service[]>;
   readonly nodes: {
     /** The nodes' own addresses. */
     readonly own: ReadonlySet<string>;
@@ -108,8 +110,10 @@ export function surroundingsOf({ resources, updates }: KnownState, flows: readon
     ...nodes.flatMap(({ status }) => listInField(status, "podCIDRs").map(String)),
     ...ofKind("IPPool").map(({ spec }) => String(objectAt(spec)["cidr"])),
   ]);
+  const exposed = services.map(([, service]) => service).filter(({ isExposed }) => isExposed);
   return {
     workloads,
+    exposed: Map.groupBy(exposed, ({ backends }) => backends[0]?.namespace),
     services: new Map(services),
     nodes: describeNodes(nodes, recordedNodeAddresses, podNetworks),
     cover: addressCover(podNetworks),

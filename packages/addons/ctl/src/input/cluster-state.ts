@@ -93,13 +93,16 @@ export async function readSelectedState(
 /**
  * Reads -f, or else the datastore, with the resources as they were written. Nothing is assumed, because the flow record
  * has the real pods: the stand-in Pod of a controller is among the resources, but has no key.
+ *
+ * @param namespaces See {@link readClusterState}. Default: the selected namespace.
  */
 export async function readStateWithResources(
   args: Arguments,
   io: CommandIo,
+  namespaces?: readonly string[],
 ): Promise<EvaluatedState & { readonly registrations?: Repository["registrations"] }> {
   if (!args.has("file"))
-    return readLiveState(io, { namespaces: [await selectedNamespace(args, io)], withResources: true });
+    return readLiveState(io, { namespaces: namespaces ?? [await selectedNamespace(args, io)], withResources: true });
   if (args.has("live")) throw usageError("-f and --live are mutually exclusive");
   const repository = await readRepository(args.all("file"), repositoryOptions(args, io));
   requireContent(repository, "the input");
