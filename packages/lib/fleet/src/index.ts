@@ -14,6 +14,7 @@ export {
 export { clientLagMs } from "./health/client-lag.ts";
 export { type Diagnosis, diagnose, type Finding, isOutage, outageEffect } from "./health/diagnose.ts";
 export { type PolicyStatus, RolloutAssessment } from "./health/assess-rollout.ts";
+export type { ReviewFailure } from "./health/review-failure.ts";
 export { canMoveTo, connectionLimit, limitOf, toleratedDifference } from "./limits/connection-limit.ts";
 export { explainBounds, explainFailover, explainLimit, explainMoves } from "./limits/explain-limit.ts";
 export { type FleetLimits, fleetLimits } from "./limits/fleet-limits.ts";

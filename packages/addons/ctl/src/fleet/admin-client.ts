@@ -25,6 +25,7 @@ import { TYPHA_ADMIN_PORT } from "../standalone/find-host.ts";
 import { type AdminClient, adminClient } from "./admin-http.ts";
 import { adminToken, readToken, tokenFileOf } from "./admin-token.ts";
 import { ForwardingAgent } from "./forwarding-agent.ts";
+import { reviewFailureOf } from "./review-failure.ts";
 
 export type { AdminClient };
 
@@ -184,9 +185,11 @@ function anyReplica(program: Program, find: () => Promise<Replicas>, known?: Rep
           errors.push(error);
         }
       }
-      throw errors.length === 0
-        ? noReplicaError(program, found)
-        : inputError(errors.map(messageOf).join("; "), errors[0]);
+      // A replica that names the cause says more than those that repeat it or do not respond.
+      throw (
+        errors.find(reviewFailureOf) ??
+        (errors.length === 0 ? noReplicaError(program, found) : inputError(errors.map(messageOf).join("; "), errors[0]))
+      );
     } catch (error) {
       replicas = undefined;
       throw error;

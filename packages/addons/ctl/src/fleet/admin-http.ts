@@ -3,6 +3,7 @@ import { request as httpsRequest, type RequestOptions } from "node:https";
 import { hasCode, messageOf, readAtMost } from "@bulrush/base";
 import { explainCertificateError } from "@bulrush/base/tls";
 import { inputError } from "../errors.ts";
+import { parseReviewError } from "./review-failure.ts";
 
 /** A request to the admin API fails after this long without data. */
 const TIMEOUT_MS = 20_000;
@@ -94,6 +95,8 @@ function send(
 /** Parses a response body. Throws unless the status is 200. */
 export async function readJson<T>(response: IncomingMessage): Promise<T> {
   const text = await readBody(response);
+  const reviewError = response.statusCode === 503 ? parseReviewError(text) : undefined;
+  if (reviewError !== undefined) throw reviewError;
   if (response.statusCode !== 200) throw new Error(`HTTP ${response.statusCode}: ${text.slice(0, 500)}`);
   return JSON.parse(text) as T;
 }

@@ -18,6 +18,7 @@ import type { Installation } from "../cluster/installation.ts";
 import { isReady, podName, unreadyReason, unreadyRemedy } from "../cluster/pods.ts";
 import { readDaemonSetState } from "../install/daemon-set-state.ts";
 import { type AdminClient, anyTypha, findTyphas, type Replicas } from "./admin-client.ts";
+import { reviewFailureOf } from "./review-failure.ts";
 
 /** The poll interval grows from the first to the second value, because a large fleet's state is large. */
 const MIN_POLL_MS = 250;
@@ -67,7 +68,11 @@ export async function observeFleet(
   const [known, direct, cluster] = await Promise.all([
     relay
       .get<FleetState>("/api/v1/fleet/state")
-      .catch((error: unknown): FleetState => ({ replicas: [], discoveryError: messageOf(error) })),
+      .catch((error: unknown): FleetState & Pick<FleetFacts, "reviewFailure"> => ({
+        replicas: [],
+        discoveryError: messageOf(error),
+        reviewFailure: reviewFailureOf(error),
+      })),
     Promise.all(queried.map((admin, index) => readReplica(admin, pods[index], compare))),
     installation && readCluster(installation, pods),
   ]);
@@ -132,6 +137,7 @@ async function readReplica(
       address: null,
       error: messageOf(error),
       isTerminating,
+      reviewFailure: reviewFailureOf(error),
     };
   }
 }

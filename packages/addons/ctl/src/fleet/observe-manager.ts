@@ -13,6 +13,7 @@ import { type Installation, isManagerDisabled } from "../cluster/installation.ts
 import { isReady, podName, unreadyReason, unreadyRemedy } from "../cluster/pods.ts";
 import { managersOf } from "./admin-client.ts";
 import type { AdminClient } from "./admin-http.ts";
+import { reviewFailureOf } from "./review-failure.ts";
 
 /** A manager that hangs must not delay the answer about enforcement. */
 const TIMEOUT_MS = 8000;
@@ -88,9 +89,8 @@ export async function observeManager(
   io: CommandIo,
 ): Promise<ManagerView> {
   const signal = AbortSignal.timeout(TIMEOUT_MS);
-  const errors: string[] = [];
-  const attempt = <T>(work: Promise<T>) =>
-    abortable(work, signal).catch((error: unknown) => void errors.push(messageOf(error)));
+  const errors: unknown[] = [];
+  const attempt = <T>(work: Promise<T>) => abortable(work, signal).catch((error: unknown) => void errors.push(error));
   const found = await attempt(managersOf(installation, args, io));
   const { admins = [], pods = [] } = found ?? {};
   const answers = await Promise.all(admins.map((admin) => attempt(admin.get<ManagerStatus>(ROUTES.managerStatus.url))));
@@ -124,8 +124,10 @@ export async function observeManager(
     problems.push(
       warning(
         "ManagerUnreachable",
-        `Cannot query the manager: ${errors[0]}`,
-        `Read its log, and see ${docsLink("reference/rbac.md#bulrushctl")}`,
+        `Cannot query the manager: ${messageOf(errors[0])}`,
+        reviewFailureOf(errors[0])
+          ? "Restore the manager's access to the API server"
+          : `Read its log, and see ${docsLink("reference/rbac.md#bulrushctl")}`,
       ),
     );
   return {

@@ -9,7 +9,7 @@ import { printTable, type TableFormat } from "../output/table.ts";
  * replica's node and restarts.
  */
 export async function printReplicas(
-  { typhas }: Pick<FleetView, "typhas">,
+  { typhas, problems = [] }: Pick<FleetView, "typhas"> & Partial<Pick<FleetView, "problems">>,
   pods: readonly V1Pod[],
   format: TableFormat,
   io: CommandIo,
@@ -20,9 +20,11 @@ export async function printReplicas(
   const replicas = [...reported, ...unreported.map((pod) => ({ name: podName(pod), report: null, pod }))];
   if (replicas.length === 0) return;
   const hasPods = pods.length > 0;
+  // Such a replica responds, but only with a refusal.
+  const silentState = problems.some(({ kind }) => kind.startsWith("APIServer")) ? "unknown" : "unreachable";
   const rows = replicas.map(({ name, report, pod }) => {
     const podCells = [pod?.spec?.nodeName ?? "-", pod === undefined ? "-" : describeRestarts(pod)];
-    return [name, stateOf(report, pod), ...loadCells(report), ...(hasPods ? podCells : [])];
+    return [name, stateOf(report, pod, silentState), ...loadCells(report), ...(hasPods ? podCells : [])];
   });
   const titles = [
     "TYPHA",
@@ -36,9 +38,9 @@ export async function printReplicas(
   await printTable(io, format, { titles, optional }, rows);
 }
 
-function stateOf(report: ReplicaReport | null, pod: V1Pod | undefined): string {
+function stateOf(report: ReplicaReport | null, pod: V1Pod | undefined, silentState: string): string {
   if (report === null && pod?.metadata?.deletionTimestamp !== undefined) return "terminating";
-  if (report === null) return pod === undefined || isRunning(pod) ? "unreachable" : "not running";
+  if (report === null) return pod === undefined || isRunning(pod) ? silentState : "not running";
   const { state, ready } = report.status;
   if (state !== "running") return state;
   return ready ? "ready" : "not ready";

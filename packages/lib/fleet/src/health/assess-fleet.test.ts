@@ -92,6 +92,13 @@ const ofNodes = (nodes: number) =>
     usage: { size: { nodes, pods: 0, services: 0, hostEndpoints: 0, policies: 0, tiers: 0 }, features: [] },
   });
 
+function unready(notReadyReason: string): Replica {
+  const { status } = replica({}, {}, false).value?.report ?? assert.fail();
+  return replica({}, { status: { ...status, notReadyReason } });
+}
+const LISTING = unready("reading the datastore");
+const TIMED_OUT = { reviewFailure: { cause: "timeout", isRefused: false } };
+
 const INSTALLATION = { isInstallation: true };
 const rollout = (name: string) => ({ manifests: { objects: new Set([name]), policies: new Set([name]) } });
 const [OWN, OTHER] = [rollout("NetworkPolicy x/p"), rollout("NetworkPolicy y/p")];
@@ -139,6 +146,25 @@ const cases: readonly [
   ["an agent that has applied nothing yet", [serving(agent("a", { appliedSequence: null }))], "AgentStarting", false],
   ["a stale replica", [OK, replica({ staleMs: 200_000 }, {}, false)], "TyphaStale", false],
   ["a replica with a stale watch", [OK, replica({ staleKinds: ["Tier"] }, {}, false)], "TyphaStale", false],
+  ["a new replica that is listing beside a ready one", [OK, LISTING], "TyphaStarting", true],
+  ["a new replica that is listing alone", [LISTING], "TyphaNotReady AgentMissing", false],
+  ["a replica that lists for two minutes", [OK, LISTING], "TyphaNotReady", false, { nowMs: Date.parse(NOW) + 120_000 }],
+  ["a new replica with a fault", [OK, unready("Cannot listen")], "TyphaNotReady", false],
+  ["one replica without the API server", [OK, { ...DOWN, ...TIMED_OUT }], "APIServerUnreachable", false],
+  [
+    "ready pods without the API server",
+    [],
+    "APIServerUnreachable",
+    false,
+    { ...TIMED_OUT, ...inCluster({ readyTyphas: 2 }), nodes: undefined },
+  ],
+  [
+    "replicas that may not review tokens",
+    [],
+    "APIServerRefusesTypha",
+    false,
+    { reviewFailure: { cause: "forbidden", isRefused: true }, nodes: undefined },
+  ],
   ["a replica that is not ready", [OK, replica({}, {}, false)], "TyphaNotReady", false],
   [
     "replicas over each limit",

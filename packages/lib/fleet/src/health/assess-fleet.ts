@@ -7,17 +7,22 @@ import { canMoveTo } from "../limits/connection-limit.ts";
 import { assessBgp } from "./assess-bgp.ts";
 import type { FleetProblem, FleetState, FleetView, PeerState, ReplicaReport, ClientView } from "@bulrush/proto/admin";
 import { error, warning } from "./fleet-problem.ts";
+import { type ReviewFailure, reviewProblem } from "./review-failure.ts";
 import { usageOf } from "./usage.ts";
 
 type Replica = FleetState["replicas"][number] & {
   /** The scope's manifests that the replica lacks, and the sequence number at which it first had all of them. */
   readonly compared?: { readonly lacking: readonly string[]; readonly sequence: number };
+  /** Set if the replica refused the observer because it could not verify the token. */
+  readonly reviewFailure?: ReviewFailure | undefined;
 };
 
 /** The observed state. `replicas` is empty, and `discoveryError` gives the reason, if no Typha responds. */
 export interface FleetFacts extends FleetState {
   readonly replicas: readonly Replica[];
   readonly cluster?: ClusterFacts | undefined;
+  /** Set if `replicas` is empty because Typha could not verify the observer's token. */
+  readonly reviewFailure?: ReviewFailure | undefined;
   /** Unix time in milliseconds, against which certificate expiry is checked. */
   readonly nowMs: number;
 }
@@ -60,6 +65,10 @@ export interface HealthScope {
 
 /** An agent lags if it has not applied a change of this age. */
 const MAX_UNAPPLIED_MS = 10_000;
+/** A replica that has not listed the datastore after this time counts as stuck. */
+const MAX_STARTUP_MS = 120_000;
+/** The reasons for not being ready that every replica has while it starts. */
+const STARTUP_REASON = /^reading the datastore|^waiting for the datastore$| has not reported$/;
 const DAY_MS = 86_400_000;
 /** Shorter than the time at which cert-manager renews a 90-day certificate, 30 days before expiry. */
 const CERTIFICATE_WARNING_MS = 14 * DAY_MS;
@@ -124,7 +133,7 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
     // These come first, because they cause other problems.
     ...missingObjects(states, scope),
     ...discoveryProblems(facts, needsEveryReplica),
-    ...replicas.flatMap((replica) => replicaProblems(replica, hasReadyReplica, needsEveryReplica)),
+    ...replicas.flatMap((replica) => replicaProblems(replica, hasReadyReplica, needsEveryReplica, nowMs)),
     ...(rejected.length > 0 ? [clientsRejected(rejected)] : []),
     ...certificateProblems(certificates, nowMs),
     ...(nodes?.length === 0 && agents.length === 0 ? [noAgents(shadows.size > 0)] : []),
@@ -255,10 +264,11 @@ function missingObjects(states: readonly PeerState[], scope: HealthScope): Fleet
  * @problem NodesUnknown Typha has not read the Nodes yet. Remedy: Check its access to the datastore.
  */
 function discoveryProblems(
-  { replicas, discoveryError, nodes, cluster }: FleetFacts,
+  { replicas, discoveryError, nodes, cluster, reviewFailure }: FleetFacts,
   needsEveryReplica: boolean,
 ): FleetProblem[] {
   if (replicas.length === 0) {
+    if (reviewFailure !== undefined) return [reviewProblem(reviewFailure)];
     let remedy = "Check that Typha is running. On its host, run systemctl status bulrush-typha";
     if (cluster?.readyTyphas === 0)
       remedy = `Run kubectl -n ${cluster.namespace} describe deployment calico-typha, and check its replicas and events`;
@@ -290,9 +300,11 @@ function discoveryProblems(
  * @problem ScalingFailed A replica cannot scale its Deployment, so the replicas may not follow the node count. Remedy:
  * Grant `get` and `update` on `deployments/scale` to ServiceAccount `bulrush-typha`, or set `typha.replicas`.
  * @problem TyphaStale A replica receives no changes from the datastore. Remedy: Check the datastore and the network.
+ * @problem TyphaStarting A replica that started less than two minutes ago is still reading the datastore, while
+ * another is ready. Remedy: Wait.
  * @problem TyphaNotReady A replica is not ready. Remedy: Correct the cause in the message, or read its log.
  */
-function replicaProblems(replica: Replica, hasReadyReplica: boolean, isNeeded: boolean): FleetProblem[] {
+function replicaProblems(replica: Replica, hasReadyReplica: boolean, isNeeded: boolean, nowMs: number): FleetProblem[] {
   const { name, address } = replica;
   const terminating = (hasReadyReplica ? warning : error)(
     "TyphaTerminating",
@@ -302,6 +314,8 @@ function replicaProblems(replica: Replica, hasReadyReplica: boolean, isNeeded: b
   );
   if (replica.value === undefined) {
     if (replica.isTerminating) return [terminating];
+    if (replica.reviewFailure !== undefined)
+      return [{ ...reviewProblem(replica.reviewFailure, name), severity: isNeeded ? "error" : "warning" }];
     const where = address === null || name === address ? "" : ` at ${address}`;
     const remedy = "Check that the replica is running, and that the other replicas can reach its sync port";
     const message = `Typha ${name} does not respond${where}: ${replica.error}`;
@@ -331,11 +345,18 @@ function replicaProblems(replica: Replica, hasReadyReplica: boolean, isNeeded: b
     problems.unshift(
       error("TyphaStale", name, cause === "" ? message : `Typha ${name} is out of date${cause}`, remedy),
     );
+  } else if (hasReadyReplica && isStarting(report, nowMs)) {
+    problems.unshift(warning("TyphaStarting", name, `Typha ${name} is starting${cause}`, "Wait until it is ready"));
   } else if (!report.status.ready) {
     const remedy = "Correct this cause, or read the replica's log";
     problems.unshift(error("TyphaNotReady", name, `Typha ${name} is not ready${cause}`, remedy));
   }
   return problems;
+}
+
+function isStarting({ status }: ReplicaReport, nowMs: number): boolean {
+  const isNew = nowMs - Date.parse(status.startedAt) < MAX_STARTUP_MS;
+  return isNew && STARTUP_REASON.test(status.notReadyReason ?? "");
 }
 
 /**

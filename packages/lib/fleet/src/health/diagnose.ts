@@ -37,10 +37,13 @@ interface Cause {
  * enforcement may be listed as following from one, and no kind may follow from a later one.
  */
 const CAUSES: ReadonlyMap<string, Cause> = new Map<string, Cause>([
+  ["APIServerUnreachable", { explainsOwn: ["TyphaPodNotReady"] }],
+  ["APIServerRefusesTypha", {}],
   ["ClusterInformationMissing", { explains: ["TyphaNotReady", "NodesUnknown"] }],
   ["CertificateExpired", { explains: ["TyphaUnreachable"] }],
   ["TyphaStale", { explainsOwn: ["TyphaPodNotReady"] }],
   ["TyphaNotReady", { explainsOwn: ["TyphaPodNotReady"], explains: ["NodesUnknown"] }],
+  ["TyphaStarting", { explainsOwn: ["TyphaPodNotReady"] }],
   ["TyphaPodNotReady", { explainsOwn: ["TyphaUnreachable"] }],
   ["FleetUnknown", {}],
   ["DiscoveryFailed", {}],
@@ -70,6 +73,9 @@ const NO_MANAGER =
 
 /** The effects that hold while at least one Typha is ready. */
 const EFFECTS: Readonly<Record<string, string>> = {
+  APIServerUnreachable:
+    "Running pods keep their policy. The nodes of an affected replica get no policy changes, and their new pods have no network, unless the cluster has no policy",
+  TyphaStarting: OTHERS_SERVE,
   TyphaStale: OTHERS_SERVE,
   TyphaNotReady: OTHERS_SERVE,
   TyphaPodNotReady: OTHERS_SERVE,
