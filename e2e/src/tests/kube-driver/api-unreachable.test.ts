@@ -29,7 +29,7 @@ test("status, wait and limits name the API server that Typha cannot reach", { sk
   };
   const typha = Program.start({ name: "bulrush-typha", logFile: join(directory, "typha.log"), env });
   t.after(async () => {
-    await typha.kill();
+    await typha.stop("SIGKILL");
     proxy.close();
     await kube.stop();
   });
@@ -49,7 +49,6 @@ test("status, wait and limits name the API server that Typha cannot reach", { sk
     run("wait", "-f", policy, "--timeout=1s"),
     run("limits"),
   ]);
-  t.diagnostic(status + limits);
   for (const output of [status, wait]) {
     assert.match(output, /error: APIServerUnreachable: Typha cannot reach the Kubernetes API server/);
     assert.match(output, /Effect: Running pods keep their policy/);

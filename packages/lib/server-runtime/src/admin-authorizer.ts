@@ -26,6 +26,8 @@ export class AdminAuthorizer {
   readonly challenge: string;
   readonly #options: Options;
   readonly #tokens: TokenReviewer;
+  /** Set while the latest review has failed. Failed reviews keep their slots, so a full pool is then only a symptom. */
+  #failure: Decision | undefined;
 
   constructor(options: Options) {
     this.#options = options;
@@ -60,7 +62,10 @@ export class AdminAuthorizer {
     // Ordinary user tokens are issued for the API server's own audience.
     const audience = claimsAdminAudience(token) ? ADMIN_AUDIENCE : undefined;
     const decision = await this.#tokens.review(token, audience, caller);
-    return "status" in decision && decision.status === 401 ? this.#unauthenticated(decision.error) : decision;
+    const status = "status" in decision ? decision.status : 200;
+    if (status === 429) return this.#failure ?? decision;
+    this.#failure = status === 503 ? decision : undefined;
+    return "status" in decision && status === 401 ? this.#unauthenticated(decision.error) : decision;
   }
 
   /**

@@ -32,8 +32,6 @@ export class TokenReviewer {
   readonly #options: Options;
   readonly #slots: FairPool<AbortController>;
   readonly #decisions = new Map<string, { readonly decision: TokenDecision; readonly untilMs: number }>();
-  /** Set while the latest review has failed. Failed reviews keep their slots, so a full pool is then only a symptom. */
-  #failure: TokenDecision | undefined;
 
   constructor(options: Options) {
     this.#options = options;
@@ -54,12 +52,11 @@ export class TokenReviewer {
 
     const slot = new AbortController();
     const evicted = this.#slots.offer(caller, slot);
-    if (evicted === slot) return this.#failure ?? BUSY;
+    if (evicted === slot) return BUSY;
     evicted?.abort();
     const release = (): void => void this.#slots.delete(slot);
     try {
       const user = await this.#authenticate(token, audience, slot.signal);
-      this.#failure = undefined;
       const decision = user === undefined ? INVALID : { user };
       const untilMs = clock.monotonicMs() + (user === undefined ? REFUSAL_MS : cacheMs);
       putRecent(this.#decisions, key, { decision, untilMs }, MAX_CACHED);
@@ -69,9 +66,7 @@ export class TokenReviewer {
     } catch (error) {
       // An API server that is failing must not be flooded either.
       clock.after(REFUSAL_MS, release);
-      if (slot.signal.aborted) return BUSY;
-      this.#failure = { status: 503, error: `Failed to review the token: ${messageOf(error)}` };
-      return this.#failure;
+      return slot.signal.aborted ? BUSY : { status: 503, error: `Failed to review the token: ${messageOf(error)}` };
     }
   }
 

@@ -68,7 +68,8 @@ const MAX_UNAPPLIED_MS = 10_000;
 /** A replica that has not listed the datastore after this time counts as stuck. */
 const MAX_STARTUP_MS = 120_000;
 /** The reasons for not being ready that every replica has while it starts. */
-const STARTUP_REASON = /^reading the datastore|^waiting for the datastore$| has not reported$/;
+const STARTUP_REASON =
+  /^reading the datastore|^waiting for the datastore$|^The datastore is not open yet| has not reported$/;
 const DAY_MS = 86_400_000;
 /** Shorter than the time at which cert-manager renews a 90-day certificate, 30 days before expiry. */
 const CERTIFICATE_WARNING_MS = 14 * DAY_MS;
