@@ -32,6 +32,10 @@ Without access to the cluster, the chart itself generates nothing, so that "helm
 {{- range $group, $_ := . }}
 - --generate={{ $group }}
 {{- end }}
+{{- if .certificates }}
+- {{ print "--typha-cn=" $.Values.certs.typha.commonName | quote }}
+- {{ print "--node-cn=" $.Values.certs.node.commonName | quote }}
+{{- end }}
 {{- else }}
 []
 {{- end }}

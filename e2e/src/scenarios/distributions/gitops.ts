@@ -40,7 +40,9 @@ function kubectlOn(cluster: Cluster, verb: string, items: readonly KubeObject[])
 async function runHooks(cluster: Cluster, hooks: readonly KubeObject[]): Promise<void> {
   const jobs = hooks.filter(({ kind }) => kind === "Job");
   await cluster.apply(...hooks.filter((hook) => !jobs.includes(hook)), ...jobs);
-  for (const { metadata } of jobs) await cluster.wait("condition=Complete", NAMESPACE, `job/${metadata.name}`);
+  // A hook that rotates the certificates waits 210 s for the kubelets.
+  for (const { metadata } of jobs)
+    await cluster.kubectl("wait", "--for=condition=Complete", "--timeout=5m", NAMESPACE, `job/${metadata.name}`);
 }
 
 async function sync(cluster: Cluster): Promise<void> {

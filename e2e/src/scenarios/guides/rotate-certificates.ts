@@ -42,7 +42,8 @@ async function settle(reader: Reader): Promise<void> {
 export async function rotateCertificates(reader: Reader): Promise<void> {
   const original = await reader.shell(SAVE_CA);
   assert.match(await reader.followGuide("regenerate-certificates"), /STATUS: deployed/);
-  assert.notEqual(await reader.shell(SAVE_CA), original);
+  const rotated = await reader.shell(SAVE_CA);
+  assert.ok(!rotated.includes(original.trim()), "the old CA must no longer be trusted");
   await settle(reader);
 
   await reader.shell(`${SAVE_CA} >old-ca.crt; ${ISSUE_CERTIFICATES}`);

@@ -7,7 +7,7 @@ import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { runCli } from "@bulrush/ctl/testing";
-import { tempDirectory } from "@bulrush/testkit";
+import { IS_LONG, tempDirectory, waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
@@ -142,6 +142,28 @@ describe("generated certificates", { skip: skipWithoutKube() }, () => {
       assert.deepEqual(await upgrade(), rotated);
     });
   }
+
+  const skip = !IS_LONG && "waits five minutes for the kubelets";
+  test("rotates in stages while agents run, and then drops the old CA", { skip, timeout: 600_000 }, async (t) => {
+    const helm = (...args: string[]): Promise<void> => withHooks(kube, run(helmBinary, ...args));
+    t.after(async () => {
+      await helm("uninstall", RELEASE, "--no-hooks");
+      await kubectl("delete", ...GENERATED, "--ignore-not-found");
+    });
+    const readCa = (): Promise<string> => kubectl("get", "configmap/typha-ca", "-o=jsonpath={.data.caBundle}");
+    await helm("install", RELEASE, CHART, QUICK, "--set=certs.node.commonName=custom");
+    const old = await readCa();
+    const patch = '--patch={"status":{"currentNumberScheduled":1}}';
+    await kubectl("patch", "daemonset/bulrush-agent", "--subresource=status", "--type=merge", patch);
+    await kubectl("delete", "secret/typha-certs");
+    const trustsBoth = async (): Promise<boolean> => {
+      const bundle = await readCa();
+      return bundle !== old && bundle.includes(old);
+    };
+    await Promise.all([helm("upgrade", RELEASE, CHART, "--reuse-values"), waitFor("both CAs", trustsBoth)]);
+    await usable();
+    assert.equal((await readCa()).includes(old), false);
+  });
 
   test("keeps a manager's certificate that the user provides with its CA", async (t) => {
     t.after(() => kubectl("delete", ...MANAGER_OBJECTS, "--ignore-not-found"));

@@ -62,6 +62,13 @@ would add a second API group next to the one that holds Calico's policies.
 {{- end }}
 {{- define "bulrush.initialize.namespaceRules" -}}
 {{- include "bulrush.secrets.rules" (list . "get, create, patch") }}
+{{- if eq .Values.certs.from "generated" }}
+# Certificates are rotated gradually only while agents run.
+- apiGroups: [apps]
+  resources: [daemonsets]
+  resourceNames: [bulrush-agent]
+  verbs: [get]
+{{- end }}
 {{- if include "bulrush.manager.claimArgs" (list . "create") | fromYamlArray }}
 - apiGroups: [""]
   resources: [persistentvolumeclaims]
@@ -70,9 +77,6 @@ would add a second API group next to the one that holds Calico's policies.
 {{- end }}
 {{- end }}
 {{- $generate := include "bulrush.secrets.args" . | fromYamlArray }}
-{{- if has "--generate=certificates" $generate }}
-  {{- $generate = concat $generate (list (print "--typha-cn=" .Values.certs.typha.commonName) (print "--node-cn=" .Values.certs.node.commonName)) }}
-{{- end }}
 {{- $update := include "bulrush.manager.claimArgs" (list . "update") | fromYamlArray }}
 {{- $create := include "bulrush.manager.claimArgs" (list . "create") | fromYamlArray }}
 {{- if and $create (not $generate) }}{{ $generate = list (print "--namespace=" .Release.Namespace) }}{{ end }}

@@ -57,7 +57,7 @@ export const initialize: Command = {
     { name: "storage-size", value: "QUANTITY", doc: "Size of the claim. Default: 10Gi, or its current size." },
     {
       name: "register",
-      doc: "Only add the generated Secrets to the webhook's registration, and let an uninstall delete them.",
+      doc: "Only add the generated Secrets to the webhook's registration, let an uninstall delete them, and remove the old CA after a rotation.",
     },
     {
       name: "release-replicas",

@@ -1,14 +1,15 @@
 /** The certificates and the tokens that the chart's hooks create in the cluster, so that no render contains them. */
 import { randomBytes } from "node:crypto";
-import { systemClock } from "@bulrush/base";
+import { sleep, systemClock } from "@bulrush/base";
 import { docsLink } from "@bulrush/base/docs";
-import { CoreV1Api, PatchStrategy, setHeaderOptions, type V1ObjectMeta } from "@kubernetes/client-node";
+import { AppsV1Api, CoreV1Api, PatchStrategy, setHeaderOptions, type V1ObjectMeta } from "@kubernetes/client-node";
 import type { CommandIo } from "../cli/io.ts";
 import { kubernetesSettings, request } from "../cluster/connection.ts";
 import { inputError } from "../errors.ts";
 import { createAuthority, isIssued } from "./certificates.ts";
 import { connect, HOOK_FIELD_MANAGER, requestIfFound } from "./kubernetes.ts";
 import { registerWebhooks, type WebhookCredentials } from "./register-webhooks.ts";
+import { type Files, finishRotation, type Rotation, startRotation } from "./rotation.ts";
 
 /** Objects that are replaced together. */
 export type SecretGroup =
@@ -26,9 +27,6 @@ export interface SecretOptions {
   readonly typhaName: string;
   readonly nodeName: string;
 }
-
-/** The decoded data of a Secret or ConfigMap. */
-type Files = Readonly<Record<string, string>>;
 
 interface Group {
   /** The names of the objects. The two functions list their files in this order. */
@@ -63,6 +61,11 @@ const NAME_LABEL = "app.kubernetes.io/name";
 const CERT_MANAGER_ANNOTATION = "cert-manager.io/certificate-name";
 /** The ServiceAccount that owns the objects. Unlike a workload, it is never deleted to be restarted or replaced. */
 const OWNER = "bulrush-typha";
+/**
+ * A kubelet updates a pod's files within 90 s, and Typha rereads them every 10 s. A hook waits twice, which must fit in
+ * Helm's default timeout of five minutes.
+ */
+const SETTLE_MS = 105_000;
 
 function groupsOf({ namespace, typhaName, nodeName }: SecretOptions): Record<SecretGroup, Group> {
   return {
@@ -123,14 +126,16 @@ function isConfigMap(name: string): boolean {
 /**
  * Keeps each group that is complete, consistent and unexpired, and replaces the others. The CA's key is not stored, so
  * one missing certificate replaces all of its group. A run that was interrupted between two writes is repaired by the
- * next one.
+ * next one. While agents run, Typha's certificates are rotated gradually, which {@link registerSecrets} finishes.
  *
  * @throws CtlError if a request fails, or before it would replace an object that Bulrush did not create.
  */
 export async function generateSecrets(io: CommandIo, options: SecretOptions): Promise<void> {
-  const store = new Store((await connect(kubernetesSettings(io))).makeApiClient(CoreV1Api), options.namespace);
+  const kube = await connect(kubernetesSettings(io));
+  const store = new Store(kube.makeApiClient(CoreV1Api), options.namespace);
   const nowMs = systemClock().nowMs();
-  for (const group of options.groups.map((name) => groupsOf(options)[name])) {
+  for (const groupName of options.groups) {
+    const group = groupsOf(options)[groupName];
     const stored = await Promise.all(group.names.map((name) => store.read(name)));
     const existing = stored.map((object) => object?.files);
     const foreign = group.names.filter((_, i) => stored[i]?.isOwn === false);
@@ -142,6 +147,11 @@ export async function generateSecrets(io: CommandIo, options: SecretOptions): Pr
           `To use your own, ${group.howToProvide}. Otherwise delete them, after any Certificates that cert-manager issues them for: ` +
           `see ${docsLink("how-to/rotate-certificates.md#change-the-source")}`,
       );
+    const mayBeInUse = groupName === "certificates" && foreign.length === 0 && existing[0] !== undefined;
+    if (mayBeInUse && (await hasAgents(kube.makeApiClient(AppsV1Api), options.namespace))) {
+      const isRotated = await startRotation(rotationOf(io, store, options));
+      if (isRotated) continue;
+    }
     const wanted = isUsable ? existing : await group.generate(nowMs);
     for (const [i, name] of group.names.entries()) {
       if (!foreign.includes(name)) await store.write(name, wanted[i] ?? {});
@@ -150,8 +160,36 @@ export async function generateSecrets(io: CommandIo, options: SecretOptions): Pr
   }
 }
 
+async function hasAgents(apps: AppsV1Api, namespace: string): Promise<boolean> {
+  const daemonSet = await requestIfFound(
+    `get DaemonSet ${namespace}/bulrush-agent`,
+    apps.readNamespacedDaemonSet({ namespace, name: "bulrush-agent" }),
+  );
+  return (daemonSet?.status?.currentNumberScheduled ?? 0) > 0;
+}
+
+function rotationOf(io: CommandIo, store: Store, { typhaName, nodeName }: SecretOptions): Rotation {
+  const clock = systemClock({ keepAlive: true });
+  return {
+    authority: TYPHA_CA,
+    commonNames: { "typha-certs": typhaName, "node-certs": nodeName },
+    nowMs: clock.nowMs(),
+    read: async (name) => (await store.read(name))?.files,
+    async write(name, files) {
+      await store.write(name, files);
+      await io.out.write(`${store.describe(name)} updated\n`);
+    },
+    async settle(what) {
+      await io.out.write(`Waiting ${SETTLE_MS / 1000} s for every pod to ${what}\n`);
+      await io.out.flush();
+      await sleep(clock, SETTLE_MS);
+    },
+  };
+}
+
 /**
- * Makes the release the owner of the generated objects, and adds each webhook's CA and token to its registration.
+ * Makes the release the owner of the generated objects, adds each webhook's CA and token to its registration, and
+ * finishes a rotation.
  *
  * @throws CtlError if a request fails or an object is missing.
  */
@@ -179,6 +217,7 @@ export async function registerSecrets(io: CommandIo, options: SecretOptions): Pr
     if (ca !== undefined || token !== undefined) credentials.set(service, { verb, ca, token });
   }
   if (credentials.size > 0) await registerWebhooks(io, kube, credentials);
+  if (options.groups.includes("certificates")) await finishRotation(rotationOf(io, store, options));
 }
 
 /** Reads and writes the Secrets and the ConfigMaps of one namespace. Methods throw CtlError if a request fails. */
