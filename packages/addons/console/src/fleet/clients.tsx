@@ -1,4 +1,4 @@
-import { clientLagMs } from "@bulrush/fleet";
+import { clientLagMs, isAgent } from "@bulrush/fleet";
 import type { FleetClientsView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { NodeLink } from "../components/node-link.tsx";
@@ -7,7 +7,7 @@ import { SearchInput } from "../components/search-input.tsx";
 import { Table } from "../components/table.tsx";
 import { formatBytes, formatCount, formatDuration } from "../data/format.ts";
 import { currentValue, usePolled } from "../data/use-polled.ts";
-import { changedHash, useRoute } from "../data/use-route.ts";
+import { changedHash, routeHash, useRoute } from "../data/use-route.ts";
 import { hasWords } from "../flows/use-flows.ts";
 
 type Client = FleetClientsView["clients"][number];
@@ -59,11 +59,23 @@ export function Clients(): JSX.Element {
               {client.inSnapshot && <div class="dim small">in snapshot</div>}
             </td>
             <td>{formatDuration(Math.max(0, Date.now() - Date.parse(client.connectedAt)))}</td>
-            <td class="number">{client.scopeKeys === undefined ? "–" : formatCount(client.scopeKeys)}</td>
+            <td class="number">
+              <Keys client={client} />
+            </td>
             <td class="number">{client.sentBytes === undefined ? "–" : formatBytes(client.sentBytes)}</td>
           </tr>
         )}
       </Table>
     </section>
+  );
+}
+
+function Keys({ client }: { readonly client: Client }): JSX.Element {
+  const text = client.scopeKeys === undefined ? "–" : formatCount(client.scopeKeys);
+  if (client.scopeKeys === undefined || !isAgent(client)) return <>{text}</>;
+  return (
+    <a href={routeHash("node", { name: client.hostname, scope: "1" })} title="Show what makes this scope wide">
+      {text}
+    </a>
   );
 }

@@ -10,6 +10,7 @@ import { PolicyLink } from "../components/verdict.tsx";
 import { formatCount, formatDuration, formatTime } from "../data/format.ts";
 import { currentValue, usePolled } from "../data/use-polled.ts";
 import { routeHash } from "../data/use-route.ts";
+import { Scope } from "../fleet/scope.tsx";
 import { useGraph } from "../graph/use-graph.ts";
 import { FlowsPage } from "./flows-page.tsx";
 
@@ -89,6 +90,7 @@ function Agent({ node, state }: { readonly node: string; readonly state: FleetSt
         problems={problems.filter(({ message }) => !general.has(message))}
         omittedProblems={agent === undefined ? 0 : omittedProblems(agent)}
       />
+      {agent?.scopeKeys !== undefined && <Scope node={node} keys={agent.scopeKeys} />}
     </>
   );
 }
