@@ -113,7 +113,7 @@ test("number keys switch pages unless an input has focus", { skip }, async () =>
   await page.waitForSelector("[aria-label=Clients]");
   await page.keyboard.press("/");
   await page.keyboard.press("3");
-  assert.equal(await page.evaluate("location.hash"), "#/fleet");
+  assert.equal(await page.evaluate("location.hash"), "#/fleet?search=3");
   await page.evaluate("document.activeElement.blur()");
   await page.keyboard.press("3");
   await page.waitForSelector(".policies");
