@@ -1,4 +1,5 @@
 import { adopt } from "./adopt/scenario.ts";
+import { alerts } from "./alerts.ts";
 import { bareHost } from "./bare-host.ts";
 import { bgp } from "./bgp/scenario.ts";
 import { cluster } from "./cluster.ts";
@@ -74,6 +75,7 @@ export const SCENARIOS: readonly Scenario[] = [
   bgp,
   sharedClusters,
   fleet,
+  alerts,
   guides,
   recordOnNode,
   release,

@@ -17,6 +17,7 @@ import { RANDOM_PORT, syncPort, syncServerSettings, syncTlsSettings } from "./co
 import type { TyphaConfig } from "./config/typha-table.ts";
 import { History } from "./fleet/history.ts";
 import { DatastoreConnection, type DatastoreOpeners } from "./pipeline/datastore-connection.ts";
+import { registerFleetMetrics } from "./fleet/fleet-metrics.ts";
 import { registerKindMetrics } from "./pipeline/kind-metrics.ts";
 import { createPipelineMetrics } from "./pipeline/pipeline-metrics.ts";
 import { Pipeline } from "./pipeline/pipeline.ts";
@@ -359,6 +360,21 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
       help: "Expiry of the server certificate in Unix seconds, or 0 without TLS",
     },
     () => (tlsFiles()?.expiresAtMs ?? 0) / 1000,
+  );
+
+  registerFleetMetrics(metrics, { clock, fleet: fleet.fleet, isUnreachable: (node) => nodes.isUnreachable(node) });
+  metrics.gaugeFrom({ name: "bulrush_typha_ready", help: "1 if this replica passes its readiness check" }, () =>
+    Number(deps.health.summary().ready),
+  );
+  metrics.gaugeFrom(
+    {
+      name: "bulrush_typha_datastore_current",
+      help: "1 if this replica has read the API server or other datastore, and has had a response within StaleAfterSecs",
+    },
+    () => {
+      const isStale = settings.staleAfterMs > 0 && felix.upstreamAgeMs() > settings.staleAfterMs;
+      return Number(datastore.problem === undefined && felix.cache.wasInSync && !isStale);
+    },
   );
 
   const health: TyphaHealth = new TyphaHealth({

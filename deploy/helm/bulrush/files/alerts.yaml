@@ -1,18 +1,85 @@
 # Each runbook_url names the alert's own heading. The chart replaces the page with monitoring.runbookUrl, if that is set.
+# Critical means that traffic is, or is about to be, unprotected or cut, or that policy cannot change.
 groups:
   - name: bulrush-typha
     rules:
       - alert: TyphaDown
         # Avoids up{job=...}, because job names depend on how Prometheus discovers its targets.
-        expr: absent(bulrush_typha_kind_in_sync)
+        # During an upgrade, a replica of 0.3.0 has no bulrush_typha_ready.
+        expr: absent(bulrush_typha_ready == 1 or (bulrush_typha_kind_in_sync == 1 unless on (job, instance) bulrush_typha_ready))
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: No Typha replica is reporting metrics.
+          summary: No Typha replica is ready, or none is reporting metrics.
           description: >-
             While Typha is down, agents enforce their last known policy. If the cluster has a policy, new pods have no connectivity.
           runbook_url: docs/how-to/troubleshooting.md#typhadown
+      - alert: TyphaDatastoreUnreachable
+        expr: |-
+          max(bulrush_typha_datastore_current) == 0
+          unless on () (bulrush_typha_kind_in_sync == 1 unless on (job, instance) bulrush_typha_ready)
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: No Typha replica receives changes from the API server or other datastore.
+          description: >-
+            Agents enforce their last known policy. If the cluster has a policy, new pods have no connectivity.
+          runbook_url: docs/how-to/troubleshooting.md#typhadatastoreunreachable
+      - alert: TyphaNotReady
+        expr: bulrush_typha_ready == 0 and on () bulrush_typha_ready == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Typha {{ $labels.instance }} is not ready, while another replica is.
+          description: >-
+            Run "bulrushctl status" for the cause.
+          runbook_url: docs/how-to/troubleshooting.md#typhanotready
+      - alert: AgentMissing
+        # Every ready replica must agree. An unknown agent counts, so that a broken replica cannot hide a missing one.
+        expr: |-
+          count by (node) (bulrush_typha_node_agent_problem{reason=~"missing|unknown"} and on (job, instance) bulrush_typha_ready == 1)
+          == scalar(count(bulrush_typha_ready == 1))
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Node {{ $labels.node }} is running, but no agent is connected from it.
+          description: >-
+            Policy changes do not reach the node, and its new pods are blocked or unprotected.
+          runbook_url: docs/how-to/troubleshooting.md#agentmissing
+      - alert: AgentLagging
+        expr: max by (node) (bulrush_typha_node_agent_problem{reason="lagging"} and on (job, instance) bulrush_typha_ready == 1)
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: The agent on node {{ $labels.node }} does not keep up with policy changes.
+          description: >-
+            The node enforces outdated policy. Check the agent's log and CPU usage.
+          runbook_url: docs/how-to/troubleshooting.md#agentlagging
+      - alert: AgentNotStarted
+        expr: max by (node) (bulrush_typha_node_agent_problem{reason="new"} and on (job, instance) bulrush_typha_ready == 1)
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The new node {{ $labels.node }} still has no agent.
+          description: >-
+            The startup taint keeps ordinary pods off the node. Check the agent's pod.
+          runbook_url: docs/how-to/troubleshooting.md#agentnotstarted
+      - alert: AgentsUnknown
+        expr: max(bulrush_typha_agents{state="unknown"} and on (job, instance) bulrush_typha_ready == 1) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Typha cannot check {{ $value }} agent(s), because it cannot list or reach a replica.
+          description: >-
+            Run "bulrushctl status" for the replica.
+          runbook_url: docs/how-to/troubleshooting.md#agentsunknown
       - alert: TyphaResourceKindDegraded
         expr: time() - bulrush_typha_kind_degraded_since_timestamp_seconds > 300
         labels:
@@ -93,7 +160,7 @@ groups:
       - alert: TyphaConnectionLimitReached
         expr: increase(bulrush_typha_connections_rejected{code="too-many-connections"}[15m]) > 0
         labels:
-          severity: critical
+          severity: warning
         annotations:
           summary: Typha {{ $labels.instance }} is rejecting clients because it reached MaxConnectionsUpperLimit.
           description: >-
@@ -161,14 +228,16 @@ groups:
   - name: bulrush-agent
     rules:
       - alert: PodsUnprotected
-        expr: bulrush_agent_protection_problems{kind="UnprotectedPod"} > 0
+        # Only an agent in shadow mode, which enforces nothing, has bulrush_agent_shadow_denied_connections.
+        expr: bulrush_agent_protection_problems{kind="UnprotectedPod"} > 0 unless on (job, instance) bulrush_agent_shadow_denied_connections
         for: 2m
         labels:
           severity: critical
         annotations:
           summary: Network policy is not enforced for {{ $value }} pod(s) on {{ $labels.instance }}.
           description: >-
-            The agent's log names the pods. Attach them with a veth-based CNI plugin and recreate them.
+            {{ range printf "bulrush_agent_unprotected_pod_info{instance=%q}" $labels.instance | query }}{{ .Labels.workload }} is unprotected. {{ end }}The
+            agent's log names the pods. Attach them with a veth-based CNI plugin and recreate them.
           runbook_url: docs/how-to/troubleshooting.md#podsunprotected
       - alert: PodsBlocked
         expr: bulrush_agent_pod_notices{kind="BlockedPod"} > 0
@@ -192,7 +261,7 @@ groups:
             Run "bulrushctl status" for the objects and addresses.
           runbook_url: docs/how-to/troubleshooting.md#addressrefused
       - alert: TunnelUnavailable
-        expr: bulrush_agent_protection_problems{kind="TunnelUnavailable"} > 0
+        expr: bulrush_agent_protection_problems{kind="TunnelUnavailable"} > 0 unless on (job, instance) bulrush_agent_shadow_denied_connections
         for: 2m
         labels:
           severity: critical
@@ -202,7 +271,7 @@ groups:
             The agent's log names what is missing. Check the node's address, tunnel address and kernel modules.
           runbook_url: docs/how-to/troubleshooting.md#tunnelunavailable
       - alert: PodForwardingBlocked
-        expr: bulrush_agent_protection_problems{kind="ForwardingBlocked"} > 0
+        expr: bulrush_agent_protection_problems{kind="ForwardingBlocked"} > 0 unless on (job, instance) bulrush_agent_shadow_denied_connections
         for: 2m
         labels:
           severity: critical
@@ -212,7 +281,7 @@ groups:
             The agent's log names the chain. Accept traffic from and to the pod CIDRs in that chain.
           runbook_url: docs/how-to/troubleshooting.md#podforwardingblocked
       - alert: AgentProtectionProblem
-        expr: bulrush_agent_protection_problems{kind!~"UnprotectedPod|TunnelUnavailable|ForwardingBlocked"} > 0
+        expr: bulrush_agent_protection_problems{kind!~"UnprotectedPod|TunnelUnavailable|ForwardingBlocked"} > 0 unless on (job, instance) bulrush_agent_shadow_denied_connections
         for: 2m
         labels:
           severity: critical
@@ -225,7 +294,7 @@ groups:
         expr: bulrush_source_connected == 0
         for: 10m
         labels:
-          severity: warning
+          severity: info
         annotations:
           summary: The agent on {{ $labels.instance }} has been disconnected from Typha or the datastore for 10 minutes.
           description: >-
@@ -235,14 +304,15 @@ groups:
         expr: felix_resync_state != 3
         for: 10m
         labels:
-          severity: warning
+          severity: info
         annotations:
           summary: The agent on {{ $labels.instance }} has been out of sync with the datastore for 10 minutes.
           description: >-
             The agent's readiness text gives the cause.
           runbook_url: docs/how-to/troubleshooting.md#agentnotinsync
       - alert: AgentDataplaneFailures
-        expr: increase(felix_int_dataplane_failures[10m]) > 5
+        expr: increase(felix_int_dataplane_failures[10m]) > 5 and increase(felix_int_dataplane_failures[3m]) > 0
+        for: 5m
         labels:
           severity: critical
         annotations:

@@ -47,6 +47,13 @@ spec:
         # The dashboards select by these job names.
         - targetLabel: job
           replacement: {{ $component }}
+      {{- if eq $component "bulrush-agent" }}
+      metricRelabelings:
+        # The operator replaces a metric's namespace label with the namespace of the agent's pod.
+        - sourceLabels: [__name__, exported_namespace]
+          regex: bulrush_denied_connections_total;(.*)
+          targetLabel: namespace
+      {{- end }}
 {{- end }}
 {{- end }}
 {{- /* A relative runbook_url would be a dead link, so without a URL the alerts name the page in another annotation. */}}

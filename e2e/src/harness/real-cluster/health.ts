@@ -50,7 +50,10 @@ export async function expectAuthentication(cluster: Cluster): Promise<void> {
 }
 
 /** Starts Prometheus with the chart's alert rules. It scrapes the current endpoints of the chart's metrics Services. */
-export async function startPrometheus(cluster: Cluster): Promise<void> {
+export async function startPrometheus(
+  cluster: Cluster,
+  ruleFile: string = join(REPOSITORY, "deploy/helm/bulrush/files/alerts.yaml"),
+): Promise<void> {
   // Debian builds Prometheus without Kubernetes service discovery.
   const jobs = ["calico-typha", "bulrush-manager", "bulrush-agent"].map(async (job) => {
     const { items } = await cluster.get<{
@@ -63,10 +66,16 @@ export async function startPrometheus(cluster: Cluster): Promise<void> {
   });
   cluster.controlPlane.write("prometheus.yaml", {
     global: { scrape_interval: "2s", evaluation_interval: "2s" },
-    rule_files: [join(REPOSITORY, "deploy/helm/bulrush/files/alerts.yaml")],
+    rule_files: [ruleFile],
     scrape_configs: await Promise.all(jobs),
   });
   cluster.controlPlane.daemon("prometheus", ["--config.file=prometheus.yaml", "--storage.tsdb.path=prometheus"]);
+}
+
+/** Returns one line per series of an instant query. */
+export async function queryPrometheus(cluster: Cluster, expression: string): Promise<string[]> {
+  const output = await cluster.controlPlane.run(["promtool", "query", "instant", "http://127.0.0.1:9090", expression]);
+  return output.split("\n").filter((line) => line !== "");
 }
 
 /**
@@ -74,16 +83,7 @@ export async function startPrometheus(cluster: Cluster): Promise<void> {
  */
 export async function expectNoAlerts(cluster: Cluster): Promise<void> {
   progress("Checking Prometheus for alerts");
-  const query = async (expression: string): Promise<string[]> => {
-    const output = await cluster.controlPlane.run([
-      "promtool",
-      "query",
-      "instant",
-      "http://127.0.0.1:9090",
-      expression,
-    ]);
-    return output.split("\n").filter((line) => line !== "");
-  };
+  const query = (expression: string): Promise<string[]> => queryPrometheus(cluster, expression);
   await waitFor(
     "Prometheus to scrape every pod with no pending alert",
     async () => {

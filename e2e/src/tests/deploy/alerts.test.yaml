@@ -116,3 +116,47 @@ tests:
         eval_time: 10m
         exp_samples:
           - {labels: '{peer="192.0.2.1"}', value: 1}
+
+  - name: an upgrade, a rollout, a scale-up, a powered-off node and a shadow agent fire no critical alert
+    interval: 1m
+    input_series:
+      # A replica of 0.3.0 serves while its replacement lists for 8 minutes.
+      - {series: 'bulrush_typha_kind_in_sync{instance="old"}', values: 1x9 stale}
+      - {series: 'bulrush_typha_ready{instance="a"}', values: 0x8 1x30}
+      - {series: 'bulrush_typha_datastore_current{instance="a"}', values: 0x8 1x30}
+      - {series: 'bulrush_typha_node_agent_problem{instance="a", node="restarts", reason="missing"}', values: _x12 1x3 stale}
+      - {series: 'bulrush_typha_node_agent_problem{instance="a", node="off", reason="missing"}', values: _x12 1 1 stale}
+      - {series: 'bulrush_typha_node_agent_problem{instance="a", node="off", reason="unreachable"}', values: _x14 1x20}
+      - {series: 'bulrush_typha_node_agent_problem{instance="a", node="new", reason="new"}', values: 1x35}
+      - {series: 'bulrush_typha_node_agent_problem{instance="a", node="shadow", reason="shadow"}', values: 1x35}
+      - {series: 'bulrush_agent_shadow_denied_connections{instance="shadow"}', values: 0x35}
+      - {series: 'bulrush_agent_protection_problems{instance="shadow", kind="LeftoverRules"}', values: 1x35}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertstate="firing", severity="critical"}[30m])', eval_time: 30m, exp_samples: []}
+
+  - name: a node fires once if no ready replica sees its agent, and an unprotected pod is named
+    interval: 1m
+    input_series:
+      - {series: 'bulrush_typha_ready{instance="a"}', values: 1x10}
+      - {series: 'bulrush_typha_ready{instance="b"}', values: 1x10}
+      - {series: 'bulrush_typha_ready{instance="stale"}', values: 0x10}
+      - {series: 'bulrush_typha_node_agent_problem{instance="a", node="dead", reason="missing"}', values: 1x10}
+      - {series: 'bulrush_typha_node_agent_problem{instance="b", node="dead", reason="unknown"}', values: 1x10}
+      - {series: 'bulrush_typha_node_agent_problem{instance="b", node="on-a", reason="unknown"}', values: 1x10}
+      - {series: 'bulrush_typha_node_agent_problem{instance="stale", node="on-a", reason="missing"}', values: 1x10}
+      - {series: 'bulrush_agent_protection_problems{instance="n", kind="UnprotectedPod"}', values: 1x10}
+      - {series: 'bulrush_agent_unprotected_pod_info{instance="n", workload="shop/db"}', values: 1x10}
+    promql_expr_test:
+      - expr: count by (node) (ALERTS{alertname="AgentMissing", alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{labels: '{node="dead"}', value: 1}]
+    alert_rule_test:
+      - alertname: PodsUnprotected
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {instance: "n", kind: UnprotectedPod, severity: critical}
+            exp_annotations:
+              summary: Network policy is not enforced for 1 pod(s) on n.
+              description: >-
+                shop/db is unprotected. The agent's log names the pods. Attach them with a veth-based CNI plugin and recreate them.
+              runbook_url: docs/how-to/troubleshooting.md#podsunprotected

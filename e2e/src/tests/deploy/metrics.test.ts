@@ -15,6 +15,8 @@ import { REPOSITORY } from "../../harness/paths.ts";
 const METRIC_NAME = /\b(?:typha|felix|bulrush|process|nodejs)_[a-z_]+\b/g;
 /** Identifiers in PromQL expressions that look like metric names but are not. */
 const NON_METRIC_NAMES: ReadonlySet<string> = new Set(["process_metrics"]);
+/** Only an agent in shadow mode exports this. The test of the metrics reference starts one. */
+const SHADOW_METRIC = "bulrush_agent_shadow_denied_connections";
 
 /** Metrics that Calico's Felix and Typha export, excluding the per-device WireGuard metrics. */
 const CALICO_METRICS: readonly string[] = [
@@ -174,7 +176,9 @@ labTests(import.meta.filename, () => {
 
   /** Asserts that every metric in the expression is exported, by `job` if specified or else by any process. */
   const assertExported = (expr: string, context: string, job?: string): void => {
-    const names = (expr.match(METRIC_NAME) ?? []).filter((name) => !NON_METRIC_NAMES.has(name));
+    const names = (expr.match(METRIC_NAME) ?? []).filter(
+      (name) => !NON_METRIC_NAMES.has(name) && name !== SHADOW_METRIC,
+    );
     for (const name of names) {
       const family = name.replace(/_(?:bucket|sum|count)$/, "");
       const exporters = [...metricsByJob]

@@ -48,6 +48,7 @@ type NumericCounter =
   | "dnsBypassed";
 
 const STATUS_NUMBER: Readonly<Record<SyncStatus, number>> = { "wait-for-ready": 1, resync: 2, "in-sync": 3 };
+const MAX_NAMED_PODS = 10;
 const FAMILIES = ["ip", "ip6"] as const;
 
 /** Registers the agent's metrics, using Calico's names where an equivalent exists. */
@@ -83,6 +84,18 @@ export function registerAgentMetrics(metrics: Metrics, hostname: string, sources
       labels: ["kind"],
     },
     () => countByKind(PROTECTION_PROBLEM_KINDS, sources.dataplane()?.protection.problems ?? []),
+  );
+  metrics.gaugeFamilyFrom(
+    {
+      name: "bulrush_agent_unprotected_pod_info",
+      help: "1 for each local pod on which policy is not enforced, for up to 10 pods",
+      labels: ["workload"],
+    },
+    () =>
+      (sources.dataplane()?.protection.problems ?? [])
+        .filter(({ kind }) => kind === "UnprotectedPod")
+        .slice(0, MAX_NAMED_PODS)
+        .map(({ subject }) => [{ workload: subject }, 1] as const),
   );
   metrics.gaugeFamilyFrom(
     {

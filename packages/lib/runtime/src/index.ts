@@ -30,6 +30,7 @@ export type {
   Gauge,
   Metrics,
   Observer,
+  Sample,
 } from "./metrics/metrics.ts";
 export { createMetrics } from "./metrics/prometheus.ts";
 export { startMetrics } from "./metrics/start-metrics.ts";

@@ -8,6 +8,7 @@ import { test, type TestContext } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { openDatastore } from "@bulrush/datastore";
 import type { FleetClientsView, FleetView } from "@bulrush/proto/admin";
+import { createMetrics } from "@bulrush/runtime";
 import { tempDirectory, waitFor } from "@bulrush/testkit";
 import { startTestTypha } from "../testing/index.ts";
 import { certificateFile } from "../testing/certificates.ts";
@@ -24,12 +25,13 @@ async function start(t: TestContext, directory: string, serverName: string, peer
   const clock = systemClock({ keepAlive: true });
   const open = () => openDatastore({ type: "file", directory, debounceMs: 1 }, { clock });
   const TYPHA_PEERS = peers.map((port) => `127.0.0.1:${port}`).join();
-  const started = await startTestTypha({ openDatastore: open, serverName }, { ...TLS, TYPHA_PEERS, ...env });
+  const metrics = createMetrics();
+  const started = await startTestTypha({ openDatastore: open, serverName, metrics }, { ...TLS, TYPHA_PEERS, ...env });
   t.after(() => started.typha.stop());
   await waitFor("Typha is ready", () => assert.ok(started.health.summary().ready));
   const query = async <T>(path: string) =>
     (await (await fetch(`http://127.0.0.1:${started.adminPort}/api/v1/${path}`)).json()) as T;
-  return { ...started, query };
+  return { ...started, metrics, query };
 }
 
 async function connect(port: number, node: string) {
@@ -70,6 +72,29 @@ test("a Typha reports the clients of its peers, and does not blame the agents of
     assert.equal(problems[0]?.subject, "other");
     assert.deepEqual(stopped?.[0]?.history[0], view.typhas[0]?.report?.history[0]);
   });
+});
+
+test("the metrics name a running node without an agent, and tell it from an unreachable one", async (t) => {
+  const directory = tempDirectory();
+  const write = (name: string, spec = "{}") =>
+    writeFileSync(
+      join(directory, `${name}.yaml`),
+      `{apiVersion: v1, kind: Node, metadata: {name: ${name}}, spec: ${spec}}`,
+    );
+  for (const name of ["a", "b"]) write(name);
+  write("c", "{taints: [{key: node.kubernetes.io/unreachable, effect: NoSchedule}]}");
+  const { metrics, port } = await start(t, directory, "own");
+  await connect(port, "a");
+  assert.deepEqual((await metrics.text()).match(/(?<=^bulrush_typha_)(?:agents|node_agent|ready |datastore).*/gm), [
+    'agents{state="connected"} 1',
+    'agents{state="missing"} 2',
+    'agents{state="unknown"} 0',
+    'agents{state="lagging"} 0',
+    'node_agent_problem{node="b",reason="missing"} 1',
+    'node_agent_problem{node="c",reason="unreachable"} 1',
+    "ready 1",
+    "datastore_current 1",
+  ]);
 });
 
 test("a connection that is shed at the upper limit is in the events, with its reason", async (t) => {

@@ -14,6 +14,7 @@ export class NodeCounter {
   readonly #endpointHosts = new Map<string, string>();
   /** The nodes in `#names` that have the startup taint. */
   readonly #tainted = new Set<string>();
+  readonly #unreachable = new Set<string>();
   readonly #agentSelector: Selector;
   #isComplete = false;
 
@@ -32,6 +33,11 @@ export class NodeCounter {
   /** Returns the sorted names of the nodes that have the startup taint, or undefined if none has. */
   taintedNodes(): string[] | undefined {
     return this.#tainted.size === 0 ? undefined : [...this.#tainted].sort();
+  }
+
+  /** Returns whether Kubernetes has lost contact with a node, as when it is powered off. */
+  isUnreachable(name: string): boolean {
+    return this.#unreachable.has(name);
   }
 
   /** The number of nodes, or undefined until the syncer has been in sync once. */
@@ -65,10 +71,12 @@ export class NodeCounter {
     return new Set(this.#endpointHosts.values().filter((host) => !this.#names.has(host)));
   }
 
-  #countNode({ key, type, value }: Update): void {
+  #countNode({ isUnreachable, key, type, value }: Update): void {
     if (key.type !== "Resource" || key.kind !== "Node") return;
     if ((value as Partial<NodeResource> | undefined)?.status?.hasStartupTaint === true) this.#tainted.add(key.name);
     else this.#tainted.delete(key.name);
+    if (isUnreachable) this.#unreachable.add(key.name);
+    else this.#unreachable.delete(key.name);
     // Count a Node even if its resource is invalid, because its agent still connects to Typha.
     if (type === "deleted" || (type === "unknown" && value === undefined)) this.#names.delete(key.name);
     else this.#names.set(key.name, value === undefined || this.#selects(value as Partial<NodeResource>));

@@ -63,6 +63,8 @@ export interface Metrics {
   summaryFamily<L extends string>(options: LabeledOptions<L>): MetricFamily<Observer, L>;
   /** Registers a labeled histogram whose buckets accumulate from process start. */
   histogramFamily<L extends string>(options: LabeledOptions<L> & BucketOptions): MetricFamily<Observer, L>;
+  /** Makes each scrape wait for `prepare`, which must settle well within a scrape's timeout and never reject. */
+  beforeScrape(prepare: () => Promise<void>): void;
   /** Returns all metrics in the Prometheus text format. */
   text(): Promise<string>;
 }
