@@ -15,7 +15,7 @@ function start(nodes: string[]) {
   );
   const state = { nodes, taintedNodes: ["new"], replicas: [{ value: { clients } }] } as unknown as FleetState;
   const agents = { expected: nodes.length, connected: 2, missing: 4, unknown: 0, lagging: 1 };
-  const view = { agents, problems: [{ kind: "AgentLagging", subject: "slow" }] } as FleetView;
+  const view = { agents, problems: [{ kind: "AgentLagging", subject: "slow" }] } as unknown as FleetView;
   const peer = { requests: 0, isHung: false };
   const fleet = {
     view: async () => view,
