@@ -1,5 +1,6 @@
 import {
   BUCKET_MS,
+  connectionsOf,
   floorTo,
   type FlowGap,
   type FlowQuery,
@@ -25,7 +26,7 @@ export function answerQuery(query: FlowQuery, all: readonly RecordedFlow[], opti
     const own = buckets.findLast((startMs) => startMs <= flow.lastMs);
     return { ...flow, timeline: buckets.map((startMs) => (startMs === own ? flow.count : 0)) };
   };
-  const flows = all.filter((flow) => matchesQuery(flow, query)).slice(0, query.limit);
+  const flows = select(all, query).slice(0, query.limit);
   return {
     fromMs,
     toMs: query.untilMs ?? nowMs,
@@ -35,4 +36,12 @@ export function answerQuery(query: FlowQuery, all: readonly RecordedFlow[], opti
     gaps,
     coverage: [{ namespace: "shop", fromMs, runningMs: 1000, observedMs: 990 }],
   };
+}
+
+function select(all: readonly RecordedFlow[], query: FlowQuery): RecordedFlow[] {
+  if (!query.bothEnds) return all.filter((flow) => matchesQuery(flow, query));
+  const { node: _node, policy: _policy, ...atEitherEnd } = query;
+  const connections = connectionsOf(all).filter(({ flows }) => flows.some((flow) => matchesQuery(flow, query)));
+  const selected = new Set(connections.flatMap(({ flows }) => flows));
+  return all.filter((flow) => selected.has(flow) && matchesQuery(flow, atEitherEnd));
 }
