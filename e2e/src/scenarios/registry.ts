@@ -6,6 +6,7 @@ import { cluster } from "./cluster.ts";
 import { conformance } from "./conformance.ts";
 import { datastoreDegraded } from "./datastore-degraded/scenario.ts";
 import { datastoreSame } from "./datastore-same/scenario.ts";
+import { defaultDeny } from "./default-deny.ts";
 import { direct } from "./direct.ts";
 import { distributions } from "./distributions/scenario.ts";
 import { domainNames } from "./domain-names.ts";
@@ -49,6 +50,7 @@ export const SCENARIOS: readonly Scenario[] = [
   robustness,
   bareHost,
   typhaHosts,
+  defaultDeny,
   hostUpgrade,
   domainNames,
   liveConfig,

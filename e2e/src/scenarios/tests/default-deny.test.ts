@@ -1,0 +1,4 @@
+import { defaultDeny } from "../default-deny.ts";
+import { scenarioTest } from "./scenario-test.ts";
+
+scenarioTest(defaultDeny);
