@@ -115,7 +115,7 @@ export class Fleet {
       if (unreachable.length === 0) return undefined;
       throw new Error(`Node ${node} is on no replica that responds. Unreachable: ${unreachable.join(", ")}`);
     }
-    const path = `${ROUTES.peerScope.url}?${new URLSearchParams({ node })}`;
+    const path = `${ROUTES.peerScope.url}?node=${encodeURIComponent(node)}`;
     const request = {
       address: replica.address,
       tls,

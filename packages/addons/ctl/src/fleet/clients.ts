@@ -64,7 +64,7 @@ function formatBytes(bytes: number): string {
 
 /** Asks any Typha why a node has the keys in its scope. Rejects if the node is not connected. */
 export function readScope(node: string, args: Arguments, io: CommandIo): Promise<ScopeView> {
-  return anyTypha(args, io).get<ScopeView>(`${ROUTES.fleetScope.url}?${new URLSearchParams({ node })}`);
+  return anyTypha(args, io).get<ScopeView>(`${ROUTES.fleetScope.url}?node=${encodeURIComponent(node)}`);
 }
 
 export async function printScope({ node, typha, scopeKeys, causes }: ScopeView, io: CommandIo): Promise<void> {
