@@ -16,7 +16,7 @@ export {
   peerName,
   ROUTINE_DROPS,
 } from "./flows.ts";
-export { type ConnectionStatus, decidingFlow, hasReply, isFixed, outcomeOf, stagedDenial } from "./outcome.ts";
+export { decidingFlow, hasReply, isFixed, outcomeOf, stagedDenial } from "./outcome.ts";
 export { BUCKET_MS, floorTo, MAX_REPEAT_DELAY_MS } from "./buckets.ts";
 export type {
   DenialChange,

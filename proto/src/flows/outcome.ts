@@ -6,7 +6,7 @@ import type { RecordedFlow } from "./schemas.ts";
 const IDLE_MS = 300_000;
 
 /** `idle` is a denial that is not fixed but has no recent attempt. `staged` is allowed, but a staged policy denies it. */
-export type ConnectionStatus = "denied" | "idle" | "fixed" | "staged" | "unanswered" | "allowed";
+type ConnectionStatus = "denied" | "idle" | "fixed" | "staged" | "unanswered" | "allowed";
 
 /** Returns the outcome at Unix time `nowMs`. A denial has its present state, even in the answer for an earlier period. */
 export function outcomeOf(connection: Connection, nowMs: number): ConnectionStatus {
