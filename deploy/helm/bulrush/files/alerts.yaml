@@ -6,7 +6,13 @@ groups:
       - alert: TyphaDown
         # Avoids up{job=...}, because job names depend on how Prometheus discovers its targets.
         # During an upgrade, a replica of 0.3.0 has no bulrush_typha_ready.
-        expr: absent(bulrush_typha_ready == 1 or (bulrush_typha_kind_in_sync == 1 unless on (job, instance) bulrush_typha_ready))
+        # The second condition is a crash loop, whose brief recoveries would restart the delay.
+        expr: |-
+          absent(bulrush_typha_ready == 1 or (bulrush_typha_kind_in_sync == 1 unless on (job, instance) bulrush_typha_ready))
+          or (
+            avg_over_time((absent(bulrush_typha_ready == 1) or vector(0))[20m:15s]) > 0.6
+            and changes((absent(bulrush_typha_ready == 1) or vector(0))[20m:15s]) >= 4
+          )
         for: 5m
         labels:
           severity: critical
@@ -39,9 +45,16 @@ groups:
           runbook_url: docs/how-to/troubleshooting.md#typhanotready
       - alert: AgentMissing
         # Every ready replica must agree. An unknown agent counts, so that a broken replica cannot hide a missing one.
+        # The second condition is a crash loop: missing or lagging for 12 of 20 minutes, and missing just now.
         expr: |-
           count by (node) (bulrush_typha_node_agent_problem{reason=~"missing|unknown"} and on (job, instance) bulrush_typha_ready == 1)
           == scalar(count(bulrush_typha_ready == 1))
+          or (
+            count_over_time((
+              count by (node) (bulrush_typha_node_agent_problem{reason=~"missing|lagging"} and on (job, instance) bulrush_typha_ready == 1)
+            )[20m:15s]) > 48
+            and on (node) last_over_time(bulrush_typha_node_agent_problem{reason="missing"}[4m])
+          )
         for: 5m
         labels:
           severity: critical

@@ -160,3 +160,34 @@ tests:
               description: >-
                 shop/db is unprotected. The agent's log names the pods. Attach them with a veth-based CNI plugin and recreate them.
               runbook_url: docs/how-to/troubleshooting.md#podsunprotected
+
+  - name: an agent's crash loop fires, however often it briefly connects, and the alert resolves after it
+    interval: 1m
+    input_series:
+      - {series: 'bulrush_typha_ready{instance="a"}', values: 1x50}
+      - {series: 'bulrush_typha_node_agent_problem{instance="a", node="loop", reason="missing"}', values: 1x3 stale 1x3 stale 1x3 stale 1x3 stale 1x3 stale 1x3 stale}
+      - {series: 'bulrush_typha_node_agent_problem{instance="a", node="slow", reason="missing"}', values: 1x2 stale _ 1x2 stale _ 1x2 stale _ 1x2 stale _ 1x2 stale _ 1x2 stale}
+      - {series: 'bulrush_typha_node_agent_problem{instance="a", node="slow", reason="lagging"}', values: _x3 1 1 stale _x2 1 1 stale _x2 1 1 stale _x2 1 1 stale _x2 1 1 stale}
+      - {series: 'bulrush_typha_node_agent_problem{instance="a", node="two-rollouts", reason="missing"}', values: _x15 1x3 stale 1x3 stale}
+    promql_expr_test:
+      - expr: count by (node) (ALERTS{alertname="AgentMissing", alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{node="loop"}', value: 1}
+          - {labels: '{node="slow"}', value: 1}
+      - {expr: 'count_over_time(ALERTS{node="two-rollouts", alertstate="firing"}[35m])', eval_time: 35m, exp_samples: []}
+      - {expr: 'ALERTS{alertname="AgentMissing"}', eval_time: 35m, exp_samples: []}
+
+  - name: a crash loop of the only Typha fires
+    interval: 1m
+    input_series:
+      - {series: bulrush_typha_ready, values: 1x20 stale _x3 1 stale _x3 1 stale _x3 1 stale _x3 1 stale _x3 1 stale _x3}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="TyphaDown", alertstate="firing"})', eval_time: 45m, exp_samples: [{labels: '{}', value: 1}]}
+
+  - name: a slow first start of Typha, and a restart soon after it, do not fire
+    interval: 1m
+    input_series:
+      - {series: bulrush_typha_ready, values: _x3 1x2 stale 1x30}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertname="TyphaDown", alertstate="firing"}[30m])', eval_time: 30m, exp_samples: []}
