@@ -168,7 +168,10 @@ test("diff --live and status name a wide node, and status names its rule through
   });
   assert.ok(Number(causes[0]?.keys) >= TEAMS * APPS);
   assert.match((await explain("node-0")).out, /^\d+ +NetworkPolicy team-0\/wide +ingress\[1\]/m);
-  assert.match((await explain("absent")).err, /Node absent is not connected/);
+  assert.match(
+    (await explain("absent")).err,
+    /^error: Cannot explain the scope: Node absent is not connected to any Typha$/m,
+  );
 });
 
 test("status --scope names the setting that makes every node wide", async (t) => {
@@ -182,6 +185,15 @@ test("status --scope names the setting that makes every node wide", async (t) =>
   await settle(typha, [connect(t, typha, "node-0")]);
   const { out } = await runCli(["status", "--scope", "node-0", "--admin", typha.admin]);
   assert.match(out, /REASON\n\d+ +FelixConfiguration default +routeSource/);
+});
+
+test("diff --live names a file of the datastore that it cannot read, and forecasts nothing", async (t) => {
+  const typha = await runTypha(t, { "cluster.yaml": manifests(...CLUSTER) });
+  typha.write("cut.yaml", "apiVersion: v1\nkind: Pod\nmetadata: {name: x, namespace: team-1\n");
+  const { out, err } = await diff(typha, manifests(policy(0, "wide", app(0), FROM_ALL)));
+  assert.match(err, /^error: .*cut\.yaml/m);
+  assert.match(out, /opened/);
+  assert.doesNotMatch(out, /reaches/);
 });
 
 test("there is no forecast for a cluster that was read in part", async () => {

@@ -16,7 +16,7 @@ export async function forecastFanOut(
   after: EvaluatedState,
   io: CommandIo,
 ): Promise<ScopeForecast | undefined> {
-  if (before.unread !== undefined) return undefined;
+  if (before.unread !== undefined || before.hasUnreadableFiles) return undefined;
   try {
     const { type } = await findDatastore(io);
     return forecastScopes(before.updates, after.updates, type === "kubernetes");

@@ -1,12 +1,14 @@
 /** The clients of `status --clients`: their order, their table, and the causes of one node's scope. */
-import { compareStrings, printable } from "@bulrush/base";
+import { compareStrings, messageOf, printable } from "@bulrush/base";
 import { clientLagMs } from "@bulrush/fleet";
 import { type FleetClientsView, ROUTES, type ScopeView } from "@bulrush/proto/admin";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { parseChoice } from "../cli/option-values.ts";
+import { inputError } from "../errors.ts";
 import { printTable, type Table, type TableFormat } from "../output/table.ts";
 import { anyTypha } from "./admin-client.ts";
+import { readBody, readJson } from "./admin-http.ts";
 
 type Client = FleetClientsView["clients"][number];
 
@@ -63,8 +65,15 @@ function formatBytes(bytes: number): string {
 }
 
 /** Asks any Typha why a node has the keys in its scope. Rejects if the node is not connected. */
-export function readScope(node: string, args: Arguments, io: CommandIo): Promise<ScopeView> {
-  return anyTypha(args, io).get<ScopeView>(`${ROUTES.fleetScope.url}?node=${encodeURIComponent(node)}`);
+export async function readScope(node: string, args: Arguments, io: CommandIo): Promise<ScopeView> {
+  const response = await anyTypha(args, io).open(`${ROUTES.fleetScope.url}?node=${encodeURIComponent(node)}`);
+  try {
+    if (response.statusCode !== 404) return await readJson<ScopeView>(response);
+    const { error } = JSON.parse(await readBody(response)) as { error: string };
+    throw new Error(error);
+  } catch (error) {
+    throw inputError(`Cannot explain the scope: ${messageOf(error)}`, error);
+  }
 }
 
 export async function printScope({ node, typha, scopeKeys, causes }: ScopeView, io: CommandIo): Promise<void> {

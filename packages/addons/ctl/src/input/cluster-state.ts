@@ -34,6 +34,8 @@ export interface EvaluatedState {
   readonly hostEndpointSettings?: HostEndpointSettings | undefined;
   /** Set if the user may read only a part of the cluster. */
   readonly unread?: Unread | undefined;
+  /** True if a datastore's directory has a file that could not be read whole. */
+  readonly hasUnreadableFiles?: boolean;
 }
 
 /** Returns a state for the analyses that consider peers outside it. */

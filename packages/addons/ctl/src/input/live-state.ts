@@ -47,6 +47,7 @@ interface LiveOptions {
 interface Snapshot {
   readonly updates: readonly Update[];
   readonly hostEndpointSettings: HostEndpointSettings | undefined;
+  readonly hasUnreadableFiles: boolean;
 }
 
 /** A `ClusterState` of a datastore. */
@@ -116,12 +117,14 @@ async function readSnapshot(
   try {
     syncer.start();
     await withProgress(io.err, clock, describe, inSync.promise);
-    await reportProblems(syncer.problems().filter(affectsEnforcement), io);
+    // The syncer reports each invalid resource, but never sees a file that has no readable one.
+    const unreadable = driver.problems().filter(({ severity, name }) => severity === "error" && name === undefined);
+    await reportProblems([...unreadable, ...syncer.problems().filter(affectsEnforcement)], io);
     const updates = [...updatesByPath.values()];
     const nowMs = clock.nowMs();
     await reportNotes(rollbackNotes(updates, nowMs), io);
     const hostEndpointSettings = syncer.hostEndpointSettings();
-    return { updates: stateInEffect(updates, nowMs), hostEndpointSettings };
+    return { updates: stateInEffect(updates, nowMs), hostEndpointSettings, hasUnreadableFiles: unreadable.length > 0 };
   } finally {
     cancel();
     await syncer.stop();
