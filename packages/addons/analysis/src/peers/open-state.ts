@@ -63,6 +63,8 @@ export class OpenState {
   readonly #selectors = new Map<string, Selector>();
   /** The tiers of {@link tiersIn}, by namespace. */
   readonly #tiers = new Map<string, readonly TierInfo[]>();
+  /** The policies of each list in {@link everyPolicy} with their positions, by namespace. */
+  readonly #byNamespace = new Map<readonly PolicyID[], Map<string, [number, PolicyID][]>>();
   readonly #subnets = new Map<string, string>();
   readonly #order = new Explainer();
   readonly #profiles = [ANY_NAMESPACE_PROFILE];
@@ -111,8 +113,24 @@ export class OpenState {
 
   /** Returns the policies that may select a workload of a namespace, in order of evaluation. */
   tiersIn(namespace: string): readonly TierInfo[] {
-    const isVisible = (id: PolicyID): boolean => id.namespace === "" || id.namespace === namespace;
-    return getOrInsert(this.#tiers, namespace, () => filterTiers(this.everyPolicy.tiers, isVisible));
+    return getOrInsert(this.#tiers, namespace, () =>
+      this.everyPolicy.tiers
+        .map((tier) => ({
+          ...tier,
+          ingress_policies: this.#visibleIn(namespace, tier.ingress_policies),
+          egress_policies: this.#visibleIn(namespace, tier.egress_policies),
+        }))
+        .filter((tier) => tier.ingress_policies.length + tier.egress_policies.length > 0),
+    );
+  }
+
+  /** Returns the global policies of a list and those of a namespace, in the list's order. */
+  #visibleIn(namespace: string, policies: readonly PolicyID[]): PolicyID[] {
+    const index = getOrInsert(this.#byNamespace, policies, () =>
+      Map.groupBy(policies.entries(), ([, id]) => id.namespace),
+    );
+    const entries = [...new Set(["", namespace])].flatMap((scope) => index.get(scope) ?? []);
+    return entries.sort(([a], [b]) => a - b).map(([, id]) => id);
   }
 
   /** Gives a possible host a host endpoint with the policies that `isSelected` accepts, until the next call. */

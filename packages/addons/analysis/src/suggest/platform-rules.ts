@@ -30,6 +30,8 @@ export interface Platform {
   readonly registrations: readonly Registration[];
   /** Returns false for a flow that a policy other than a draft denies. */
   readonly isAllowed: (flow: RecordedFlow) => boolean;
+  /** Returns true for a flow that a Deny rule closes. */
+  readonly isClosed: (flow: RecordedFlow) => boolean;
 }
 
 /** A rule without its examples, and one of the subject's pods that needs it. */
@@ -56,8 +58,9 @@ export function platformRules(subject: Subject, platform: Platform, cluster: Sur
     const examplesOf = (traffic: DraftTraffic): RecordedFlow[] =>
       examplePeers(rule.peers).map((peer) => exampleFlow(rule.direction, pod, peer, traffic));
     const allowed = rule.traffic.filter((each) => examplesOf(each).every(platform.isAllowed));
-    // A policy that allows DNS only over UDP has forgotten TCP, so a port is kept with both.
-    const traffic = rule.traffic.filter(({ port }) => allowed.some((each) => each.port === port));
+    // A policy that allows DNS only over UDP has forgotten TCP, so a port is kept with both, unless a Deny rule says no.
+    const onAllowedPorts = rule.traffic.filter(({ port }) => allowed.some((each) => each.port === port));
+    const traffic = onAllowedPorts.filter((each) => !examplesOf(each).some(platform.isClosed));
     if (traffic.length > 0) rules.push({ ...rule, traffic, flows: traffic.flatMap(examplesOf) });
     if (traffic.length < rule.traffic.length)
       denied.push(`${subject.workload.name} ${rule.direction === "egress" ? "to" : "from"} ${rule.comment}`);

@@ -14,14 +14,7 @@ export class Repair {
 
   constructor(updates: readonly Update[], current: Replayer) {
     this.#current = current;
-    const draftTier = updates.find(({ key }) => key.type === "Tier" && key.name === "default");
-    const draftOrder = orderOf(draftTier);
-    const lifted = updates.map((update): Update => {
-      // The default deny of an earlier tier applies before any drafted rule.
-      if (update.key.type !== "Tier" || orderOf(update) < draftOrder) return update;
-      return { ...update, value: { ...(update.value as Tier), defaultAction: "Pass" } };
-    });
-    this.#withoutDefaults = new Replayer({ updates: lifted });
+    this.#withoutDefaults = new Replayer({ updates: withoutDefaultDenies(updates) });
   }
 
   /** Returns whether drafted Allow rules are certainly all that a flow needs, at both ends. */
@@ -41,6 +34,17 @@ export class Repair {
     });
     return isComplete && !results.includes(false);
   }
+}
+
+/** Returns a state in which the tier of the drafts and all later ones end in Pass. */
+export function withoutDefaultDenies(updates: readonly Update[]): Update[] {
+  const draftTier = updates.find(({ key }) => key.type === "Tier" && key.name === "default");
+  const draftOrder = orderOf(draftTier);
+  return updates.map((update): Update => {
+    // The default deny of an earlier tier applies before any drafted rule.
+    if (update.key.type !== "Tier" || orderOf(update) < draftOrder) return update;
+    return { ...update, value: { ...(update.value as Tier), defaultAction: "Pass" } };
+  });
 }
 
 function orderOf(tier: Update | undefined): number {

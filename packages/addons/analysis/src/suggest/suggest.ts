@@ -12,7 +12,9 @@ import type { Registration } from "../repository/registrations.ts";
 import type { Replayer } from "../replay/replayer.ts";
 import { type AppliedPolicies, appliedPolicies } from "./applied-policies.ts";
 import { blindSpots, blindFlowText, listed, type Subject } from "./blind-spots.ts";
+import { DenyRules, type OpenedFlow } from "./deny-rules.ts";
 import { EarlierDraft } from "./earlier-draft.ts";
+import { narrowRule } from "./narrow-rules.ts";
 import { isTrusted, type Omission, omissionMessages, omissionOf } from "./omissions.ts";
 import { flowsToOtherBackends } from "./other-backends.ts";
 import { withFreeNames } from "./policy-names.ts";
@@ -22,7 +24,7 @@ import { Repair } from "./repair.ts";
 import { type DraftResolvers, findResolvers } from "./resolvers.ts";
 import { allows, isLookup, nameOf, remoteEnd, type DraftRule, rulesFor } from "./rules.ts";
 import { type KnownState, type Surroundings, surroundingsOf } from "./surroundings.ts";
-import { selectsAnyPod } from "./workloads.ts";
+import { matchesTerms, selectsAnyPod } from "./workloads.ts";
 
 export interface SuggestInput {
   readonly namespaces: readonly string[];
@@ -56,6 +58,8 @@ export interface Draft {
   readonly problems: readonly string[];
   /** The connections that the state allows, and would deny with the draft. */
   readonly broken: readonly string[];
+  /** The connections that a Deny rule closes and the draft would allow, each with that rule. */
+  readonly opened: readonly string[];
   /** Limits of the record and of the rules, each with an action, the most important first. */
   readonly warnings: readonly string[];
   /** The flows that have no rule on purpose. */
@@ -69,6 +73,9 @@ interface Shared {
   readonly resolvers: DraftResolvers;
   readonly applied: AppliedPolicies;
   readonly repair: Repair | undefined;
+  readonly denyRules: DenyRules;
+  /** The flows that a Deny rule closes, and that rules of the usual width would allow. */
+  readonly closed: ByNamespace;
   /** Has every label variant of the recorded flows. */
   readonly isTrafficByFlow: ReadonlyMap<RecordedFlow, boolean>;
   /** Those variants, by the namespace of either end. */
@@ -99,18 +106,27 @@ export function suggestPolicies(input: SuggestInput): Draft[] {
   const trusted = flows.filter(isTrusted);
   const cluster = surroundingsOf(state, trusted);
   const applied = appliedPolicies(state);
-  const shared = {
+  const shared: Shared = {
     input,
     cluster,
     resolvers: findResolvers(state, trusted, cluster),
     applied,
     repair: input.repairs ? new Repair(state.updates, applied.current) : undefined,
+    denyRules: new DenyRules(state.updates, applied.current),
+    closed: new Map(),
     isTrafficByFlow,
     flows: byEitherNamespace(flows),
     withInferredDomain: byEitherNamespace(withInferredDomain),
   };
-  const drafts = namespaces.map((namespace) => draftNamespace(namespace, shared));
-  const checkOf = checkDrafts(drafts, input);
+  let drafts = namespaces.map((namespace) => draftNamespace(namespace, shared));
+  let outcome = applyDrafts(drafts, trusted, shared);
+  // Most Deny rules precede the drafts and need no exception, so rules are narrowed only for what a replay finds open.
+  if (outcome.opened.length > 0) {
+    const closed = byEitherNamespace(outcome.opened.map(({ flow }) => flow));
+    drafts = namespaces.map((namespace) => draftNamespace(namespace, { ...shared, closed }));
+    outcome = applyDrafts(drafts, trusted, shared);
+  }
+  const checkOf = checkDrafts(outcome, shared);
   return drafts.map((draft) => draft.describe(checkOf(draft.namespace)));
 }
 
@@ -129,14 +145,17 @@ function textOf(flow: RecordedFlow): string {
 }
 
 function draftNamespace(namespace: string, shared: Shared): UncheckedDraft {
-  const { input, cluster, resolvers, repair, isTrafficByFlow } = shared;
+  const { input, cluster, resolvers, repair, denyRules, isTrafficByFlow } = shared;
   const flows = shared.flows.get(namespace) ?? [];
   const earlier = new EarlierDraft(namespace, shared.applied);
   const deniedThen = new Set(flows.filter(({ decision }) => decision.verdict === "deny").map(textOf));
   const denialOf = (flow: RecordedFlow): Omission | undefined => {
+    if (denyRules.closesByNewLabels(flow)) return "blocked";
     if (repair === undefined) return earlier.isDeniedByOthers(flow) ? "deniedNow" : undefined;
     // A sender's node allows the datagrams that the receiver's node denies.
     if (flow.answered === 0 && deniedThen.has(textOf(flow)) && earlier.isDenied(flow)) return "denied";
+    // A repair applies to all pods of a workload, so it would also release a quarantined one.
+    if (earlier.isDenied(flow) && denyRules.closesForSome(flow)) return "blocked";
     const isBlocked = earlier.isDeniedByOthers(flow) ? !repair.lacksOnlyAllow(flow) : repair.isDeniedByPeer(flow);
     return isBlocked ? "blocked" : undefined;
   };
@@ -161,10 +180,13 @@ function draftNamespace(namespace: string, shared: Shared): UncheckedDraft {
     );
     const mayAllow = (flow: RecordedFlow): boolean =>
       isAllowed(flow) || (repairsDns && flow.direction === "egress" && denialOf(flow) === undefined);
-    const platform = { resolvers, registrations, isAllowed: mayAllow };
+    const isClosed = (flow: RecordedFlow): boolean => denyRules.closesForAll(flow);
+    const platform = { resolvers, registrations, isAllowed: mayAllow, isClosed };
     const { rules, denied } = platformRules(subject, platform, cluster);
     pushAll(deniedNeeds, denied);
-    return policiesOf(subject, rules, input, cluster, earlier);
+    const closed = flowsAt(subject, shared.closed.get(namespace) ?? []);
+    const required = rules.flatMap((rule) => narrowRule(rule, closed, "platform"));
+    return policiesOf(subject, required, closed, shared, earlier);
   });
   const policies = withFreeNames(unnamed, earlier.taken, input.state);
   const undecided = usable.filter((flow) => earlier.selectsHiddenPeer(flow));
@@ -179,7 +201,7 @@ function draftNamespace(namespace: string, shared: Shared): UncheckedDraft {
   const denials = [...omitted("denied"), ...omitted("deniedNow"), ...omitted("blocked")];
   const repairs = new Set([...repaired].map(textOf));
   const withInferredDomain = shared.withInferredDomain.get(namespace) ?? [];
-  const describe = ({ problems, broken, uncertain }: DraftCheck): Draft => ({
+  const describe = ({ problems, broken, opened, uncertain }: DraftCheck): Draft => ({
     namespace,
     yaml,
     policies: policies.length,
@@ -189,6 +211,7 @@ function draftNamespace(namespace: string, shared: Shared): UncheckedDraft {
     workloads: subjects.length,
     problems,
     broken,
+    opened,
     notes: [
       ...denials,
       ...omitted("unanswered"),
@@ -237,19 +260,25 @@ function draftNamespace(namespace: string, shared: Shared): UncheckedDraft {
   return { namespace, yaml, describe };
 }
 
-interface DraftCheck extends Pick<Draft, "problems" | "broken"> {
+interface DraftCheck extends Pick<Draft, "problems" | "broken" | "opened"> {
   /** The flows whose verdict with the draft is unknown, and the unverified ones that it would break. */
   readonly uncertain: readonly RecordedFlow[];
 }
 
-/**
- * Validates the text of the drafts, and replays the recorded flows against the state with all of them applied.
- * Returns a function that gives the findings for one namespace.
- */
-function checkDrafts(
+/** The result of applying all drafts. */
+interface Outcome {
+  /** By namespace. */
+  readonly problems: ReadonlyMap<string, readonly string[]>;
+  readonly after: Pick<KnownState, "updates">;
+  readonly opened: readonly OpenedFlow[];
+}
+
+/** Validates the text of the drafts, adds them to the state, and finds the flows for which they override a Deny rule. */
+function applyDrafts(
   drafts: readonly UncheckedDraft[],
-  { state, flows }: SuggestInput,
-): (namespace: string) => DraftCheck {
+  flows: readonly RecordedFlow[],
+  { input: { state }, denyRules }: Shared,
+): Outcome {
   const problems = new Map<string, string[]>();
   const added = drafts.flatMap(({ namespace, yaml }) => {
     const parsed = parseManifest(yaml, "draft");
@@ -261,18 +290,40 @@ function checkDrafts(
   const addedPaths = new Set(added.map(({ path }) => path));
   const kept = state.updates.filter(({ path }) => !addedPaths.has(path));
   const after = { updates: [...kept, ...added] };
+  return { problems, after, opened: denyRules.openedBy(after.updates, flows) };
+}
+
+/** Replays the recorded flows against the drafts. Returns a function that gives the findings for one namespace. */
+function checkDrafts(
+  { problems, after, opened }: Outcome,
+  { input: { state, flows }, denyRules }: Shared,
+): (namespace: string) => DraftCheck {
   // A flow that the manager could not check may be forged, so it causes a warning, but must not block the draft.
   const { verified = [], unverified = [] } = Object.groupBy(flows, (flow) =>
     flow.unverified ? "unverified" : "verified",
   );
   const { broken, unknown } = replayChange(state, after, verified);
   const mayBreak = unverified.length === 0 ? [] : replayChange(state, after, unverified).broken;
-  const brokenFlows = byEitherNamespace(broken.map(({ flow }) => flow));
+  const brokenFlows = byEitherNamespace(
+    broken.map(({ flow }) => flow).filter((flow) => !denyRules.closesByNewLabels(flow)),
+  );
+  const causes = new Map(opened.map(({ flow, cause }) => [flow, cause]));
+  const openedFlows = byEitherNamespace([...causes.keys()]);
   const uncertainFlows = byEitherNamespace([...unknown, ...mayBreak].map(({ flow }) => flow));
   return (namespace) => ({
     problems: problems.get(namespace) ?? [],
     broken: brokenFlows.get(namespace)?.map(blindFlowText) ?? [],
+    opened: openedFlows.get(namespace)?.map((flow) => `${blindFlowText(flow)} (${causes.get(flow)})`) ?? [],
     uncertain: uncertainFlows.get(namespace) ?? [],
+  });
+}
+
+/** Returns the flows from or to a subject's pods as those pods' nodes would record them, whichever end did. */
+function flowsAt({ workload, selector }: Subject, flows: readonly RecordedFlow[]): RecordedFlow[] {
+  const atBothEnds = flows.flatMap((flow) => DIRECTIONS.map((direction) => ({ ...flow, direction })));
+  return atBothEnds.filter((flow) => {
+    const { namespace, labels = {} } = localEnd(flow);
+    return namespace === workload.namespace && matchesTerms(selector, labels);
   });
 }
 
@@ -302,12 +353,13 @@ function subjectsOf(namespace: string, flows: readonly RecordedFlow[], { workloa
  * isolates a pod, so the rules in a shared policy would be missing for a moment.
  *
  * @param required The rules that do not come from the record. A flow that one of them allows needs no other.
+ * @param closed The flows that the other rules must not allow.
  */
 function policiesOf(
   subject: Subject,
   required: readonly DraftRule[],
-  { kind }: SuggestInput,
-  cluster: Surroundings,
+  closed: readonly RecordedFlow[],
+  { input: { kind }, cluster }: Shared,
   earlier: EarlierDraft,
 ): DraftPolicy[] {
   const { workload, members, selector, flows } = subject;
@@ -329,7 +381,8 @@ function policiesOf(
     policyFlows: readonly RecordedFlow[] = [],
     fixed: readonly DraftRule[] = [],
   ): DraftPolicy => {
-    const draft = (from: readonly RecordedFlow[]): DraftRule[] => rulesFor(from, cluster, policy.kind === "calico");
+    const draft = (from: readonly RecordedFlow[]): DraftRule[] =>
+      rulesFor(from, cluster, policy.kind === "calico").flatMap((rule) => narrowRule(rule, closed, "record"));
     const known = draft(policyFlows);
     const missing = known.flatMap((rule) =>
       flowsOfListedNodes(rule).some(isMissing) ? rule.flows : rule.flows.filter(isMissing),

@@ -118,6 +118,11 @@ export const suggest: Command = {
     await reportWarnings(warnings, io);
     const problems = messages("problems");
     if (problems.length > 0) throw inputError(`The draft is not valid: ${printable(problems.join("; "))}`);
+    const opened = [...new Set(drafts.flatMap((draft) => draft.opened))];
+    if (opened.length > 0)
+      throw inputError(
+        `The draft would override a Deny rule for ${printable(formatList(opened, 20))}. Put the rule before the drafts, in an earlier tier or in the default tier with an order below 1000, and draft again`,
+      );
     if (drafts.every((draft) => draft.workloads === 0)) {
       if (drafts.some((draft) => draft.hasDeniedFlows))
         throw inputError("Nothing to draft: policies deny the recorded traffic. See the notes above");
