@@ -198,7 +198,7 @@ async function checkPermissions(operator: Operator): Promise<void> {
   assert.match(refused.err, /"alice" cannot list resource "pods"/);
   await cluster.controlPlane.shell(script.replaceAll("kube-system", NAMESPACE));
   await waitFor("the Role to apply", () => operator.run(...alice, "-n", NAMESPACE, "status"), CLUSTER_WAIT);
-  const exec = await operator.try(...alice, "-n", NAMESPACE, "drift", "--node", "node-1");
+  const exec = await operator.try(...alice, "-n", NAMESPACE, "debug", "drift", "--node", "node-1");
   assert.match(exec.err, /"alice" cannot \w+ resource "pods\/exec"/);
 }
 
