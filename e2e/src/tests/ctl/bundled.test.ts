@@ -67,7 +67,7 @@ const BASH_COMPLETION = "/usr/share/bash-completion/bash_completion";
 const completions: readonly [typed: string, completed: string][] = [
   ["--bulrush-namespace x statu", "--bulrush-namespace x status"],
   ["diagn", "diagnostics"],
-  ["--context prod drift --no", "--context prod drift --node"],
+  ["--context prod debug drift --no", "--context prod debug drift --node"],
   ["debug cou", "debug counters"],
   ["status -o ya", "status -o yaml"],
   ["validate -f shop/pol", "validate -f shop/policy.yaml"],

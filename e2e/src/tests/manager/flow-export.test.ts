@@ -8,6 +8,7 @@ import { parseAddress } from "@bulrush/ip";
 import type { FlowGap, RecordedFlow } from "@bulrush/proto/flows";
 import { CertificateAuthority, waitFor } from "@bulrush/testkit";
 import { buildBundle } from "../../harness/bundle.ts";
+import { getInside } from "../../harness/cluster/namespace-http.ts";
 import { goVersion } from "../../harness/kube/binaries.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { StandaloneAgentLab } from "../../harness/lab/standalone-agent.ts";
@@ -16,6 +17,7 @@ import { otlpReceiverBinary } from "../../harness/real-cluster/tools.ts";
 import { calico } from "../../harness/resources.ts";
 
 const DISK = "/run/flowlogs";
+const METRICS_PORT = 9091;
 const [LOST, QUEUED, DENIED, ADDED] = [8001, 8002, 8003, 8004];
 
 type Entry = Partial<RecordedFlow> & { readonly gap?: FlowGap };
@@ -47,7 +49,7 @@ labTests(import.meta.filename, () => {
     const hosts = [host("oak", "192.0.2.1"), host("elm", "192.0.2.2")] as const;
     const lab = new StandaloneAgentLab(
       hosts,
-      { FELIX_FLOWLOGSFLUSHINTERVAL: "1" },
+      { FELIX_FLOWLOGSFLUSHINTERVAL: "1", FELIX_PROMETHEUSMETRICSENABLED: "true" },
       { bundle: await buildBundle(), dropTimeoutMs: 300 },
     );
     t.after(() => lab.stop());
@@ -120,6 +122,8 @@ labTests(import.meta.filename, () => {
         "bulrush.flow.verdict": "deny",
       },
     });
+    const { text: metrics } = await getInside(namespace, METRICS_PORT, "/metrics");
+    assert.match(metrics, /^bulrush_denied_connections_total\{namespace="",policy=".+"\} [1-9]/m);
     assert.equal(await manager.stop(), 0);
   });
 });
