@@ -56,7 +56,8 @@ test("the fleet page of either Typha shows both, with their limits, latency and 
     await openPage("#/fleet", typha);
     await waitForText(page, /Healthy[\s\S]*Ready Typhas\s+2 of 2\s+Connected agents\s+2 of 2/);
     await waitForText(page, /typha-1[^a-z]+ready\s+1\s+3\b[\s\S]*typha-2[^a-z]+ready\s+1\s+3\b/);
-    assert.match(await text(), /Limit changes\s+Limit changed from 10000 to 3 /);
+    // A replica that counts the nodes before their streams first allows for all four types of stream.
+    assert.match(await text(), /Limit changes\s+Limit changed from (10000 to 3 |12 to 3 [^]*from 10000 to 12 )/);
   }
   await waitForColor(0, "--series-0");
   fixture.write("change", [{ apiVersion: "v1", kind: "Namespace", metadata: { name: "change" } }]);
@@ -196,7 +197,10 @@ test("lists policies in evaluation order with their matching endpoints", { skip 
 
 test("shows the isolated workloads of each namespace, also of one without a policy", { skip }, async () => {
   await openPage("#/policies");
-  await waitForText(page, /infra\s+2\s+0\s+0\s+lab\s+1\s+0\s+1\s+shop\s+3\s+3\s+0/);
+  await waitForText(
+    page,
+    /infra\s+2\s+0\s+0\s+Ingress: dns, prometheus\s+Egress: dns, prometheus\s+lab\s+1\s+0\s+1\s+Ingress: intern\s+shop\s+3\s+3\s+0\s+Egress: api, db, web/,
+  );
 });
 
 test("explains a denied connection and updates the verdict after a policy change", { skip }, async () => {

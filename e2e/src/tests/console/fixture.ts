@@ -74,6 +74,7 @@ export async function startConsoleFixture({
   };
   for (let i = 1; i <= count; i++)
     typhas.push(await startTestTypha({ ...dependencies, serverName: `typha-${i}` }, env));
+  listed.resolve();
   await waitFor("the Typhas are ready", () => typhas.every(({ health }) => health.summary().ready), {
     timeoutMs: 600_000,
   });
@@ -102,9 +103,6 @@ export async function startConsoleFixture({
   await waitFor("the managers are in sync", () => managers.every(({ state }) => state.status === "in-sync"), {
     timeoutMs: 600_000,
   });
-  // Until a node connects, a limit allows for every type of stream.
-  await waitFor("the agents are in sync", () => clients.every((client) => client.state().status === "in-sync"));
-  listed.resolve();
   for (const client of clients) client.report(testReport({ flowLogs: true }));
   const load = new LoadWorker(
     {
