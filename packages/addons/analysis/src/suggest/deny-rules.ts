@@ -2,7 +2,7 @@
  * A drafted Allow rule overrides every Deny rule that comes after it. This module finds the connections that a Deny rule
  * closes today. It uses the pods' current labels, because a pod may have been quarantined since it was recorded.
  */
-import { getOrInsert } from "@bulrush/base";
+import { compareStrings, getOrInsert } from "@bulrush/base";
 import type { Policy, StringMap, Update, WorkloadEndpoint } from "@bulrush/model";
 import { type FlowPeer, peerName, type RecordedFlow } from "@bulrush/proto/flows";
 import { podOwner } from "@bulrush/verdict";
@@ -111,7 +111,8 @@ function labelSetsByWorkload(
     const { generate_name, labels } = value as WorkloadEndpoint;
     const labelSets = getOrInsert(byWorkload, podOwner(key.workload, generate_name, labels), () => new Map());
     const selectable = [...labels].filter(([name]) => policyWords.has(name));
-    labelSets.set(JSON.stringify(selectable.sort()), Object.fromEntries(labels));
+    selectable.sort(([a], [b]) => compareStrings(a, b));
+    labelSets.set(JSON.stringify(selectable), Object.fromEntries(labels));
   }
   return byWorkload;
 }
