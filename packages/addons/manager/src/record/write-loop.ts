@@ -21,13 +21,14 @@ const BATCH = { bytes: 2 * 1024 * 1024, uploads: 400 } as const;
  * Time for each operation of the write thread, after which the thread is terminated. At shutdown, `close` also
  * includes the remaining commits.
  */
-const TIMEOUT_MS = { commit: 60_000, cleanUpStep: 600_000, close: 2000 } as const;
+const TIMEOUT_MS = { commit: 60_000, migrateStep: 600_000, cleanUpStep: 600_000, close: 2000 } as const;
 /** A commit that takes longer is reported. */
 const STALLED_MS = 15_000;
 /** The first cleanup is early, for a manager that never stays up for an hour. */
 const FIRST_CLEAN_UP_MS = HOUR_MS / 6;
 /** The cleanup takes at most this share of the writer's time. At full speed, it would starve a large cluster's uploads. */
 const CLEAN_UP_SHARE = 0.15;
+const IMPORT_LOG_INTERVAL_MS = 10_000;
 
 interface WriteLoopOptions extends Pick<Context, "state" | "clock" | "logger"> {
   readonly location: DatabaseLocation;
@@ -48,6 +49,7 @@ export class WriteLoop {
   readonly #running: Promise<void>;
   #cancelTick = (): void => {};
   #wake = new AbortController();
+  #phase: "starting" | "importing" | "running" = "starting";
   #failure: string | undefined;
   /** Monotonic times. */
   #commitStartMs = Infinity;
@@ -135,6 +137,7 @@ export class WriteLoop {
     const { clock, logger, isExported, onCommit } = this.#options;
     let watched: WatchBatch | undefined;
     try {
+      if (this.#phase !== "running") await this.#migrate();
       watched = this.#watch.take();
       const canName = watched.watchedFromMs !== undefined;
       const uploads = canName ? this.#nextUploads() : [];
@@ -168,6 +171,26 @@ export class WriteLoop {
       bytes += json.length;
     }
     return uploads;
+  }
+
+  async #migrate(): Promise<void> {
+    const { clock, logger } = this.#options;
+    let convertedRows = 0;
+    let loggedMs = -Infinity;
+    for (;;) {
+      this.#commitStartMs = clock.monotonicMs();
+      const rows = await this.#call<number>("migrateStep", clock.nowMs());
+      if (rows === 0) break;
+      convertedRows += rows;
+      this.#phase = "importing";
+      this.#opened.resolve();
+      this.#refuseQueued();
+      if (clock.monotonicMs() - loggedMs < IMPORT_LOG_INTERVAL_MS) continue;
+      loggedMs = clock.monotonicMs();
+      logger.info("Upgrading the flow record", { convertedRows });
+    }
+    if (convertedRows > 0) logger.info("Upgraded the flow record", { convertedRows });
+    this.#phase = "running";
   }
 
   /** Does one step of the cleanup, if one is due. */
@@ -206,6 +229,7 @@ export class WriteLoop {
   #refusal(): Error | undefined {
     if (this.#failure !== undefined)
       return httpError(503, `The manager cannot write the flow record: ${this.#failure}`);
+    if (this.#phase === "importing") return httpError(503, "The manager is upgrading the flow record");
     if (this.#options.state.status !== "in-sync")
       return httpError(503, "The manager is not in sync, so it cannot name flows");
     return this.#isStopping ? httpError(503, "The manager is stopping") : undefined;

@@ -12,6 +12,7 @@ function writerFor(location: DatabaseLocation): Writer {
 }
 
 workerpool.worker({
+  migrateStep: (location: DatabaseLocation, nowMs: number) => writerFor(location).migrateStep(nowMs),
   commit: (location: DatabaseLocation, batch: Omit<WriteBatch, "uploads">, uploads: readonly string[]) =>
     writerFor(location).commit({ ...batch, uploads: uploads.map((json) => JSON.parse(json) as Upload) }),
   cleanUpStep: (location: DatabaseLocation, nowMs: number) => writerFor(location).cleanUpStep(nowMs),

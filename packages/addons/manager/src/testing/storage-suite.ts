@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { existsSync, globSync, readFileSync, statSync } from "node:fs";
+import { globSync, readFileSync, statSync } from "node:fs";
 import { pushAll } from "@bulrush/base";
-import type { DatabaseLocation } from "../record/storage/database.ts";
-import { flow, lines, ms, pod, RecordRig, resource } from "./record-rig.ts";
+import { flow, lines, ms, pod, type RecordRig, resource } from "./record-rig.ts";
 import { DB, DENY, range, type RecordTest, WEB } from "./record-test.ts";
+import { storedSamplesSuite } from "./stored-samples-suite.ts";
 
 const LIMIT_BYTES = 6 * 1024 * 1024;
 const GUEST = pod("guest/app-1", "10.0.1.9");
@@ -100,48 +100,5 @@ export function storageSuite(it: RecordTest): void {
     );
   });
 
-  it("a database that is older than release 0.2.0 is refused and left untouched", async (_start, location) => {
-    const rig = new RecordRig(location, 0, []);
-    await rig.sql("CREATE TABLE kysely_migration (name text PRIMARY KEY, timestamp text)");
-    await rig.sql("INSERT INTO kysely_migration VALUES ('001', '2027-01-02T00:00:00.000Z')");
-    for (const table of ["tenures", "flows"]) {
-      await rig.sql(`CREATE TABLE ${table} (id text PRIMARY KEY, json text)`);
-      await rig.sql(`INSERT INTO ${table} VALUES ('a', '{}')`);
-    }
-    await assertRefused(location);
-  });
-
-  it("a database that release 0.2.0 has partly converted is refused and left untouched", async (start, location) => {
-    const rig = await start(0, WEB.update, DB.update);
-    await rig.at(10).upload("a", [flow(WEB.own, DB.far, 1)]);
-    await rig.sql("UPDATE record_state SET is_importing = 1");
-    await assertRefused(location);
-  });
-}
-
-async function assertRefused(location: DatabaseLocation): Promise<void> {
-  const refusal = /older than release 0\.2\.0\. Run a manager of 0\.2\.0/;
-  const rig = new RecordRig(location, 20, [GUEST.update]);
-  const before = await dumpTables(rig, location);
-  try {
-    await assert.rejects(rig.commit(), refusal);
-    await assert.rejects(rig.query(), refusal);
-    await assert.rejects(rig.commit(), refusal, "a retry must not begin a new record");
-  } finally {
-    await rig.writer.close();
-  }
-  assert.deepEqual(await dumpTables(rig, location), before);
-  assert.ok(!existsSync(`${location.file}.corrupt`));
-}
-
-/** Returns the rows of every table, by its name. */
-async function dumpTables(rig: RecordRig, { url }: DatabaseLocation): Promise<Map<string, unknown[]>> {
-  const tables = await rig.sql<{ name: string }>(
-    url === ""
-      ? "SELECT name FROM sqlite_schema WHERE type = 'table'"
-      : "SELECT tablename AS name FROM pg_tables WHERE schemaname = current_schema()",
-  );
-  const rows = new Map<string, unknown[]>();
-  for (const { name } of tables) rows.set(name, await rig.sql(`SELECT * FROM ${name}`));
-  return rows;
+  storedSamplesSuite(it);
 }

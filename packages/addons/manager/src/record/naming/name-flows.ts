@@ -103,7 +103,7 @@ async function findAwaitedLeases({ db, nowMs }: DatabaseTransaction, leases: Lea
 }
 
 /** Returns the row for some flows of a report, which must wait for their names. */
-function pendingRow(source: NodeFlows, flows: readonly UploadedFlow[], nowMs: number): PendingReportRow {
+export function pendingRow(source: NodeFlows, flows: readonly UploadedFlow[], nowMs: number): PendingReportRow {
   const { node, isAuthenticated, trustedResolvers } = source;
   const report = JSON.stringify({ node, isAuthenticated, trustedResolvers, flows } satisfies NodeFlows);
   const firstMs = minOf(flows.map((flow) => flow.firstMs));

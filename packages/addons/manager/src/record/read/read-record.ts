@@ -15,7 +15,6 @@ import { loadNamespaceStarts, namespacesOf, type NamespaceStarts } from "../nami
 import { cutoffsAt } from "../storage/buckets.ts";
 import { chunks } from "../storage/chunks.ts";
 import type { Database } from "../storage/database.ts";
-import { checkSupported } from "../storage/migrations.ts";
 import { recordStartMs } from "../storage/transaction.ts";
 import { readCoverage, readGaps } from "./coverage.ts";
 import { gapSinceCreation, hidePredecessorNames } from "./hide-predecessors.ts";
@@ -38,11 +37,11 @@ export interface ReadResult {
   readonly replays: ReadonlyMap<number, RecordedFlow>;
 }
 
-/** Rejects if the database cannot be read, or if its format is too old. */
+/** Rejects while the record of release 0.1 is being imported, because a part of it would look complete. */
 export async function readRecord(db: Database, request: ReadRequest): Promise<ReadResult> {
   const { query, readable, nowMs } = request;
-  await checkSupported(db);
   const state = await db.selectFrom("record_state").selectAll().executeTakeFirstOrThrow();
+  if (state.is_importing) throw new Error("it is being upgraded, which takes a few minutes for a million flows");
   const view = { db, state, nowMs };
   const period = countedPeriod(query, nowMs);
   const ownStarts = await startsForTenant(db, readable);

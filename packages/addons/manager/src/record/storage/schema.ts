@@ -243,7 +243,7 @@ export interface RecordStateRow {
   cleaned_ms: number;
   /** The next ID for a flow, a node or a budget. An ID is never reused, because tickets refer to it. */
   next_id: number;
-  /** Set if release 0.2.0 has not finished converting older tables. Such a record is refused. */
+  /** Set while the tables of release 0.1 are being converted. */
   is_importing: Flag;
 }
 

@@ -36,12 +36,12 @@ export class FlowEnds {
 
   /** Notes both ends of a connection. Call it before `flow.last_ms` includes that connection. */
   addBoth(flow: FlowRow, connection: Record<FlowSide, CompactPeer> & FlowTimes): EndSerials {
-    const [source = 0, destination = 0] = SIDES.map((side) => this.#add(flow, side, connection[side], connection));
+    const [source = 0, destination = 0] = SIDES.map((side) => this.add(flow, side, connection[side], connection));
     return { source, destination };
   }
 
   /** Notes a peer at one end of a flow, and returns the serial of its label set. May set `has_several_label_sets`. */
-  #add(flow: FlowRow, side: FlowSide, peer: CompactPeer, { firstMs, lastMs }: FlowTimes): number {
+  add(flow: FlowRow, side: FlowSide, peer: CompactPeer, { firstMs, lastMs }: FlowTimes): number {
     const rows = getOrInsert(this.#rowsByFlow, flow.id, () => []);
     const sample = sampleOf(peer);
     let row = rows.find((each) => each.side === side && each.label_set_id === sample.label_set_id);

@@ -51,7 +51,7 @@ export class NodeProgress {
     if (!this.#nodes.has(upload.node) && storedSinceMs < state.created_ms - CLOCK_SLACK_MS)
       state.lost_from_ms ??= storedSinceMs;
 
-    const node = this.#nodes.get(upload.node) ?? this.#add(upload.node, upload.fromMs);
+    const node = this.#nodes.get(upload.node) ?? this.add(upload.node, upload.fromMs);
     const otherStreams = (JSON.parse(node.streams) as Streams).filter(([id]) => id !== upload.stream);
     node.streams = JSON.stringify([...otherStreams, [upload.stream, upload.sequence]].slice(-MAX_STREAMS));
     if (upload.fromMs > node.uploaded_ms) {
@@ -72,7 +72,7 @@ export class NodeProgress {
   }
 
   /** Adds a node whose first upload starts at `fromMs`. */
-  #add(name: string, fromMs: number): NodeRow {
+  add(name: string, fromMs: number): NodeRow {
     const { state } = this.#tx;
     const startMs = recordStartMs(state);
     const isFirstWave = fromMs - startMs < FIRST_WAVE_MS;

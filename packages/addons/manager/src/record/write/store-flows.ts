@@ -26,7 +26,7 @@ import { candidateNetworks, chooseNetwork, enclosingNetwork } from "./outside-pe
 const MAX_FLOW_BYTES = 32_768;
 
 /** The connections of a reported flow that had one outcome. Each outcome has its own row. */
-interface FlowPart extends Pick<FlowRow, "outcome" | "connection_hash" | "variant_hash" | "size_bytes"> {
+export interface FlowPart extends Pick<FlowRow, "outcome" | "connection_hash" | "variant_hash" | "size_bytes"> {
   readonly flow: NamedFlow;
   /** Negative for unanswered attempts that an earlier upload counted, and that have been answered since. */
   readonly count: number;
@@ -63,7 +63,7 @@ export async function storeFlows(
 }
 
 /** Returns a part for each outcome that a flow has. */
-function splitByOutcome(flow: NamedFlow, networks: readonly string[]): FlowPart[] {
+export function splitByOutcome(flow: NamedFlow, networks: readonly string[]): FlowPart[] {
   const { count, answered } = flow;
   const counts = flow.decision.verdict === "deny" ? { denied: count } : { answered, unanswered: count - answered };
   const shared = {
@@ -79,7 +79,7 @@ function splitByOutcome(flow: NamedFlow, networks: readonly string[]): FlowPart[
 }
 
 /** Stores parts, and then evicts from the budgets that they have exceeded. */
-async function storeParts(tx: DatabaseTransaction, parts: readonly FlowPart[]): Promise<StoredPart[]> {
+export async function storeParts(tx: DatabaseTransaction, parts: readonly FlowPart[]): Promise<StoredPart[]> {
   if (parts.length === 0) return [];
   const { db } = tx;
   const nodes = await loadRows(db, "nodes", "name", new Set(parts.map(({ flow }) => flow.node)));

@@ -11,6 +11,7 @@ import { migrate } from "../storage/migrations.ts";
 import { divideSpace, limitJournal, type SqliteSpace, usedBytes } from "../storage/sqlite-space.ts";
 import { initialState, transact, type DatabaseTransaction } from "../storage/transaction.ts";
 import { type CleanUpStep, startCleanUp } from "./clean-up.ts";
+import { importLegacyRows } from "./import-legacy.ts";
 import { DEFAULT_LIMIT_BYTES, evictIfTooLarge } from "./storage-limit.ts";
 import { storeChanges } from "./store-changes.ts";
 import { type StoredUploads, storeUploads, type Upload } from "./store-uploads.ts";
@@ -50,7 +51,7 @@ export class Writer {
   #db: Database | undefined;
   /** Undefined on PostgreSQL. */
   #space: SqliteSpace | undefined;
-  #isMigrated = false;
+  #schema: "unknown" | "importing" | "current" = "unknown";
   /** The leases of the snapshot in progress. */
   #foundIds: Set<string> | undefined;
   #hasSnapshot = false;
@@ -61,12 +62,23 @@ export class Writer {
     this.#location = location;
   }
 
-  /** Creates the tables if they are missing, and stores a batch in one transaction. */
-  commit(batch: WriteBatch): Promise<Committed> {
-    const { nowMs } = batch;
+  /** Creates the tables, or does one step of their upgrade. Returns the number of converted rows, which is 0 at the end. */
+  migrateStep(nowMs: number): Promise<number> {
     return this.#guard(async (db) => {
-      if (!this.#isMigrated) await migrate(db, { ...initialState(nowMs), lost_from_ms: this.#lostFromMs(nowMs) });
-      this.#isMigrated = true;
+      if (this.#schema === "current") return 0;
+      if (this.#schema === "unknown")
+        await migrate(db, { ...initialState(nowMs), lost_from_ms: this.#lostFromMs(nowMs) });
+      const rows = await transact(db, nowMs, importLegacyRows);
+      this.#schema = rows > 0 ? "importing" : "current";
+      return rows;
+    });
+  }
+
+  /** Stores a batch in one transaction. */
+  async commit(batch: WriteBatch): Promise<Committed> {
+    const { nowMs } = batch;
+    while (this.#schema !== "current") await this.migrateStep(nowMs);
+    return this.#guard(async (db) => {
       if (batch.isDamaged)
         throw Object.assign(new Error("a query found the database corrupt"), { errcode: SQLITE_CORRUPT });
       const evictedOwner = await this.#makeRoom(db, batch);
@@ -155,7 +167,7 @@ export class Writer {
     try {
       return await work(await this.#open());
     } catch (error) {
-      this.#isMigrated = false;
+      this.#schema = "unknown";
       this.#hasSnapshot = false;
       this.#tickets = new Tickets();
       this.#space = undefined;
