@@ -147,7 +147,7 @@ test("every command has help with examples, and --help overrides invalid options
 test("an invalid command line exits with 2 and prints a hint", async () => {
   assert.equal((await spawnCli(["validate"])).code, 2);
   const rows: readonly [argv: string[], err: RegExp][] = [
-    [["explian"], /error: unknown command 'explian'\n\(Did you mean explain\?\)\nTry bulrushctl --help/],
+    [["explian"], /error: unknown command 'explian'\n {2}\(Did you mean explain\?\)\nTry bulrushctl --help/],
     [["validate"], /error: required option '-f, --file <PATH>' not specified\nTry bulrushctl validate --help/],
     [
       ["debug", "convert", "-f", "x", "-o", "xml"],

@@ -1,4 +1,4 @@
-import { hasCode, messageOf } from "@bulrush/base";
+import { hasCode, messageOf, printable } from "@bulrush/base";
 import { withKubeconfigOptions } from "./cli/cluster-options.ts";
 import type { CommandIo, Output, ProcessIo } from "./cli/io.ts";
 import { parseCommandLine, PROGRAM } from "./cli/program.ts";
@@ -43,7 +43,10 @@ export async function main(argv: readonly string[], processIo: ProcessIo): Promi
     if (hasCode(error, "CTL_OUTPUT_CLOSED")) return failure === undefined ? 0 : failureCode;
     if (!isOperational(error)) throw error;
     await io.out.flush().catch(() => {});
-    await writeMessage(io.err, `${io.err.style("red", "error:")} ${messageOf(error)}`);
+    // Some errors have several lines. The others are indented, so that a value in them cannot pose as a new message.
+    const [cause, ...details] = messageOf(error).split("\n").map(printable);
+    const indented = details.map((line) => (line.startsWith("  ") ? line : `  ${line}`));
+    await writeMessage(io.err, [`${io.err.style("red", "error:")} ${cause}`, ...indented].join("\n"));
     if (hasCode(error, "CTL_USAGE")) await io.err.write(`Try ${helpHint(argv)}\n`);
     await io.err.flush();
     return hasCode(error, "CTL_USAGE") ? 2 : failureCode;

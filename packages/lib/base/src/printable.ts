@@ -1,5 +1,5 @@
 /** Matches control characters, line and paragraph separators, and bidirectional text controls. */
-const UNPRINTABLE = /[\p{Cc}\p{Zl}\p{Zp}\u200e\u200f\u202a-\u202e\u2066-\u2069]/gu;
+const UNPRINTABLE = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
 
 /** Escapes control characters as `\uXXXX`, so that untrusted text is safe to print on one terminal or log line. */
 export function printable(text: string): string {

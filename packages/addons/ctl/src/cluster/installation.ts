@@ -1,4 +1,4 @@
-import { hasCode } from "@bulrush/base";
+import { hasCode, printable } from "@bulrush/base";
 import { docsLink } from "@bulrush/base/docs";
 import { KubeError, type KubeTransport } from "@bulrush/kube";
 import type { V1ClusterRoleBinding, V1Pod } from "@kubernetes/client-node";
@@ -73,7 +73,7 @@ export async function findInstallation(args: Arguments, io: CommandIo): Promise<
       ? "Install the chart, select another cluster with --context, or set --bulrush-namespace or --admin."
       : `Set --bulrush-namespace, or ask for the permissions in ${docsLink("reference/rbac.md#bulrushctl")}`;
   throw inputError(
-    `${[`Cannot find Bulrush in the cluster at ${server}:`, ...tried].join("\n  ")}\n${advice}`,
+    `${[`Cannot find Bulrush in the cluster at ${server}:`, ...tried].map(printable).join("\n  ")}\n${advice}`,
     refusal,
   );
 }

@@ -1,3 +1,4 @@
+import { printable } from "@bulrush/base";
 import type { CalcMessage } from "@bulrush/calc";
 import { budgetFromEnvironment } from "@bulrush/datastore";
 import { createWireValidator } from "@bulrush/convert";
@@ -74,7 +75,7 @@ async function* calculateMessages(host: StreamedHost, args: Arguments, io: Comma
     else host.onStatusUpdated(item.status);
     if (diagnostics.length > 0) io.failAtExit("Some lines of standard input could not be used");
     for (const diagnostic of diagnostics.splice(0))
-      await io.err.write(`line ${number} of standard input: ${diagnostic}\n`);
+      await io.err.write(`line ${number} of standard input: ${printable(diagnostic)}\n`);
     yield* host.flush();
   }
   if (isEmpty) io.failAtExit("Standard input contains no key-value pairs");

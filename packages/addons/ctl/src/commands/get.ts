@@ -1,3 +1,4 @@
+import { printable } from "@bulrush/base";
 import type { DatastoreWriter } from "@bulrush/datastore";
 import type { ResourceId } from "@bulrush/convert";
 import type { KindInfo, Resource } from "@bulrush/model";
@@ -66,7 +67,7 @@ export const get: Command = withOutputFormat({
       const isSingle = names.length === 1 && resources.length === 1;
       await printValue(io.out, format, isSingle ? resources[0] : { apiVersion: "v1", kind: "List", items: resources });
     }
-    for (const message of readErrors) await io.err.write(`error: ${message}\n`);
+    for (const message of readErrors) await io.err.write(`error: ${printable(message)}\n`);
     return readErrors.size > 0 ? 1 : 0;
   },
 });
@@ -102,7 +103,7 @@ async function print(
     const withNamespace = allNamespaces && ofType[0]?.metadata.namespace !== undefined;
     if (format === "name") {
       for (const { namespace, name } of ofType.map(({ metadata }) => metadata))
-        await io.out.write(`${type}/${withNamespace ? `${namespace}/` : ""}${name}\n`);
+        await io.out.write(`${printable(`${type}/${withNamespace ? `${namespace}/` : ""}${name}`)}\n`);
     } else {
       if (byType.size > 1) await io.out.write(`${i === 0 ? "" : "\n"}${io.out.style("dim", `# ${type}`)}\n`);
       await printResourceTable(io, format, ofType, withNamespace);

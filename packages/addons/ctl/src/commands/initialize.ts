@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { systemClock } from "@bulrush/base";
+import { printable, systemClock } from "@bulrush/base";
 import { CLUSTER_INFORMATION_ID, specOfClusterInformation, ensureInitialized } from "@bulrush/datastore";
 import type { Arguments, Command } from "../cli/command.ts";
 import { parseChoice } from "../cli/option-values.ts";
@@ -105,7 +105,7 @@ export const initialize: Command = {
     if (args.has("install-crds")) await (await import("../install/install-crds.ts")).installCrds(io);
     if (secrets.groups.length > 0) await (await import("../install/secrets.ts")).generateSecrets(io, secrets);
     await withWriter(io, async (writer, signal) => {
-      for await (const line of convertLegacyData(writer, signal)) await io.out.write(`${line}\n`);
+      for await (const line of convertLegacyData(writer, signal)) await io.out.write(`${printable(line)}\n`);
       await ensureInitialized(writer, {
         version: args.get("calico-version") ?? "",
         clusterType: args.get("cluster-type") ?? "",
@@ -115,7 +115,7 @@ export const initialize: Command = {
       });
       const spec = specOfClusterInformation((await writer.get(CLUSTER_INFORMATION_ID, signal))?.resource);
       const state = spec.datastoreReady === true ? "ready" : "locked (datastoreReady is false)";
-      await io.out.write(`The datastore is initialized, cluster ${spec.clusterGUID ?? ""}, ${state}\n`);
+      await io.out.write(`The datastore is initialized, cluster ${printable(spec.clusterGUID ?? "")}, ${state}\n`);
     });
     return 0;
   },

@@ -1,3 +1,4 @@
+import { printable } from "@bulrush/base";
 import { dataplaneConfig, renderRuleset } from "@bulrush/dataplane";
 import { budgetFromEnvironment } from "@bulrush/datastore";
 import { formatRuleset } from "@bulrush/nftables";
@@ -38,7 +39,7 @@ export const render: Command = {
     const { values, errors, warnings } = agentConfigFor(updates, hostname, settings);
     if (errors.length > 0)
       throw usageError(`An agent would not start: ${errors.map(({ message }) => message).join("; ")}`);
-    for (const { message } of warnings) await io.err.write(`Warning: ${message}\n`);
+    for (const { message } of warnings) await io.err.write(`Warning: ${printable(message)}\n`);
     const host = new StreamedHost(hostname, settings, budgetFromEnvironment(io.env));
     host.onUpdates(updates);
     const messages = host.setInSync().filter((message) => message.msg !== "DatastoreNotReady");

@@ -1,3 +1,4 @@
+import { printable } from "@bulrush/base";
 import { explainMismatch, type Selector, tryParseSelector } from "@bulrush/selector";
 import type { Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -48,7 +49,7 @@ export const selector: Command = withOutputFormat({
       throw usageError(`Expected a single selector: put it in quotes ("${[expression, ...extraArgs].join(" ")}")`);
     const parsed = parseSelectorArgument(expression, io);
     const printResult = async (text: string, value: unknown): Promise<void> => {
-      if (format === "text") await io.out.write(`${text}\n`);
+      if (format === "text") await io.out.write(`${printable(text)}\n`);
       else await printValue(io.out, format, value);
     };
     if (verb !== "match") {
@@ -63,7 +64,7 @@ export const selector: Command = withOutputFormat({
     await printResult(String(matches), { selector: parsed.text, matches, ...(!matches && { why }) });
     // Mismatch reasons go to standard error because scripts parse standard output.
     if (format === "text" && io.err.terminal)
-      for (const reason of why) await io.err.write(`  ${io.err.style("dim", reason)}\n`);
+      for (const reason of why) await io.err.write(`  ${io.err.style("dim", printable(reason))}\n`);
     return matches || !args.has("exit-code") ? 0 : 1;
   },
 });

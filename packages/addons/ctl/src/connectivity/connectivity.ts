@@ -1,4 +1,4 @@
-import { spellingHint } from "@bulrush/base";
+import { printable, spellingHint } from "@bulrush/base";
 import { computeConnectivity, type Listing, CONNECTIVITY_LIMITS, type ConnectivityOptions } from "@bulrush/analysis";
 import { withPossiblePeers } from "@bulrush/analysis/diff";
 import type { Explainer } from "@bulrush/verdict";
@@ -79,7 +79,8 @@ export const connectivity: Command = withOutputFormat({
     if (isTableFormat(format)) await printConnections(result, format, io);
     else if (format === "mermaid") await printMermaid(result, io);
     else await printValue(io.out, format, result);
-    for (const reason of incomplete) await io.err.write(`${io.err.style("yellow", "incomplete:")} ${reason}\n`);
+    for (const reason of incomplete)
+      await io.err.write(`${io.err.style("yellow", "incomplete:")} ${printable(reason)}\n`);
     if (computed.incomplete.length > 0)
       await io.err.write(
         "Narrow the selection with -n, --from, --to or --group-by, or raise --max-steps or --max-connections.\n",

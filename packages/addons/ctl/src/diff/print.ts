@@ -16,9 +16,11 @@ export function comparisonText(comparison: Comparison, out: Output, notRendered:
   for (const group of Map.groupBy(changes, groupKey).values()) pushAll(lines, [...changeLines(group, out), ""]);
   lines.push(formatSummary(comparison));
   if (losesDns.length > 0)
-    lines.push(out.style("red", `warning: this change breaks DNS for ${formatList(losesDns)}: ${DNS_ADVICE}`));
-  if (added.length > 0) lines.push(`added endpoints: ${formatList(added)}`);
-  if (removed.length > 0) lines.push(`removed endpoints: ${formatList(removed)}`);
+    lines.push(
+      out.style("red", `warning: this change breaks DNS for ${printable(formatList(losesDns))}: ${DNS_ADVICE}`),
+    );
+  if (added.length > 0) lines.push(`added endpoints: ${printable(formatList(added))}`);
+  if (removed.length > 0) lines.push(`removed endpoints: ${printable(formatList(removed))}`);
   for (const reason of incomplete) lines.push(out.style("yellow", `incomplete: ${printable(reason)}`));
   for (const reason of notRendered) lines.push(`not rendered: ${printable(reason)}`);
   return `${lines.map((line) => wrapLine(line, messageWidth(out))).join("\n")}\n`;
@@ -33,8 +35,8 @@ function changeLines(changes: readonly FlowChange[], out: Output): string[] {
   const from = changes.map((member) => formatClass(member.from, member.fromCount)).join(", ");
   const traffic = changedTrafficText(change);
   return [
-    `${verdict}  ${from} -> ${formatClass(change.to, change.toCount)}  ${traffic}`,
-    ...change.sides.map((side) => `    ${sideText(side)}`),
+    `${verdict}  ${printable(from)} -> ${printable(formatClass(change.to, change.toCount))}  ${printable(traffic)}`,
+    ...change.sides.map((side) => `    ${printable(sideText(side))}`),
     ...(change.deployments ? [`    in ${printable(change.deployments.join(", "))}`] : []),
   ];
 }

@@ -34,7 +34,7 @@ export async function printProblems(
       const needsEvidence = index === 0 && installation !== undefined && (!isDown || kind === "TyphaPodNotReady");
       const evidence = needsEvidence ? await readEvidence(installation, { kind, subject }) : undefined;
       if (evidence !== undefined) await writeMessage(out, `  ${printable(evidence)}`);
-      if (effect !== undefined && index === shown.length - 1) await writeMessage(out, `  Effect: ${effect}`);
+      if (effect !== undefined && index === shown.length - 1) await writeMessage(out, `  Effect: ${printable(effect)}`);
       if (remedy !== shown[index + 1]?.remedy) await writeMessage(out, `  Remedy: ${printable(remedy)}`);
     }
     if (group.length > perKind)

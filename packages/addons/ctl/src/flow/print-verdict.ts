@@ -62,7 +62,7 @@ export function flowText({ from, to, protocol, port }: FlowText): string {
 
 /** Formats a verdict as text, with the deciding rule on each side. `withSteps` adds every evaluation step. */
 export function verdictText(title: FlowText, verdict: SourcedVerdict, out: Output, withSteps: boolean): string {
-  const lines = [headline(verdict, flowText(title), out), ...nodeEndsText(verdict)];
+  const lines = [headline(verdict, flowText(title), out), ...nodeEndsText(verdict).map(printable)];
   if (verdict.unresolvable !== undefined)
     lines.push("", `${out.style("yellow", "warning:")} ${printable(verdict.unresolvable)}`);
   for (const problem of verdict.problems ?? [])
@@ -74,7 +74,8 @@ export function verdictText(title: FlowText, verdict: SourcedVerdict, out: Outpu
     if (side !== undefined) {
       pushAll(lines, ["", ...sideLines(direction, direction, side, out, withSteps)]);
       if (withSteps) pushAll(lines, unselectedLines(side, out));
-    } else if (hosts.length === 0) lines.push("", `${direction}: not evaluated because ${end} is not a known endpoint`);
+    } else if (hosts.length === 0)
+      lines.push("", `${direction}: not evaluated because ${printable(end)} is not a known endpoint`);
     for (const host of hosts) {
       const label = `${direction} at host endpoint ${host.endpoint}, ${STAGES[host.stage]}`;
       pushAll(lines, ["", ...sideLines(label, direction, host, out, withSteps)]);
@@ -84,7 +85,7 @@ export function verdictText(title: FlowText, verdict: SourcedVerdict, out: Outpu
     const change = verdict.staged === verdict.verdict ? "still" : "changes to";
     lines.push("", `with staged policies enforced: ${change} ${styleVerdict(verdict.staged, out)}`);
   }
-  for (const note of verdict.notes ?? []) lines.push("", `note: ${note}`);
+  for (const note of verdict.notes ?? []) lines.push("", `note: ${printable(note)}`);
   return wrapExplanation(lines, out);
 }
 
@@ -129,20 +130,25 @@ export function sideLines(
 ): string[] {
   const decider = decidedBy(side, direction);
   const lines = [
-    `${label}: ${styleVerdict(side.verdict, out)}${decider === "" ? "" : ` by ${out.style("bold", decider)}`}`,
-    `  ${side.why}`,
-    ...(side.isolatedAt ?? []).map((source) => `  ${policyName(source.policy)} selects it at ${sourceText(source)}`),
+    `${printable(label)}: ${styleVerdict(side.verdict, out)}${decider === "" ? "" : ` by ${out.style("bold", printable(decider))}`}`,
+    `  ${printable(side.why)}`,
+    ...(side.isolatedAt ?? []).map(
+      (source) => `  ${printable(policyName(source.policy))} selects it at ${printable(sourceText(source))}`,
+    ),
   ];
-  if (side.source !== undefined) lines.push(`  defined at ${sourceText(side.source)}`);
+  if (side.source !== undefined) lines.push(`  defined at ${printable(sourceText(side.source))}`);
   if (withSteps) for (const step of side.steps) lines.push(`    ${stepText(step, direction, out)}`);
   else {
     const mismatches = side.steps.filter(({ by, policy }) => by !== undefined && side.isolatedBy?.includes(policy));
-    for (const { by, why } of mismatches.slice(0, MAX_MISMATCHES)) lines.push(`  ${by} ${why}`);
+    for (const { by, why } of mismatches.slice(0, MAX_MISMATCHES)) lines.push(printable(`  ${by} ${why}`));
     if (mismatches.length > MAX_MISMATCHES)
       lines.push(`  ... and ${mismatches.length - MAX_MISMATCHES} more rules, which explain --steps shows`);
   }
   if (side.missingRule !== undefined)
-    lines.push("  to allow it, add this rule to a NetworkPolicy that selects the pod:", `    - ${side.missingRule}`);
+    lines.push(
+      "  to allow it, add this rule to a NetworkPolicy that selects the pod:",
+      `    - ${printable(side.missingRule)}`,
+    );
   if (side.next !== undefined && side.missingRule === undefined)
     lines.push(`  without it: ${outcomeText(side.next, direction, out)}`);
   if (side.staged !== undefined)
@@ -163,21 +169,21 @@ function unselectedLines({ unselected = [] }: SideVerdict, out: Output): string[
     "  does not apply to this endpoint:",
     ...unselected.map(
       ({ policy, tier, why }) =>
-        `    ${isKubernetesPolicy(policy) ? policyName(policy) : `${policy} (tier ${tier})`}: ${out.style("dim", why)}`,
+        `    ${printable(isKubernetesPolicy(policy) ? policyName(policy) : `${policy} (tier ${tier})`)}: ${out.style("dim", printable(why))}`,
     ),
   ];
 }
 
 function outcomeText(outcome: Outcome, direction: Direction, out: Pick<Output, "style">): string {
   const decider = decidedBy(outcome, direction);
-  return `${styleVerdict(outcome.verdict, out)}${decider === "" ? `: ${outcome.why}` : ` by ${decider}`}`;
+  return `${styleVerdict(outcome.verdict, out)}${decider === "" ? `: ${printable(outcome.why)}` : ` by ${printable(decider)}`}`;
 }
 
 function stepText(step: ExplainStep, direction: Direction, out: Pick<Output, "style">): string {
   const stage = step.tier === "" ? "end" : `end of tier ${step.tier}`;
   const location = decidedBy({ ...step, tier: "" }, direction) || stage;
   const outcome = step.action === "none" ? step.outcome : `${step.outcome}, ${step.action}`;
-  return `${location}: ${outcome}: ${out.style("dim", step.why)}`;
+  return `${printable(location)}: ${outcome}: ${out.style("dim", printable(step.why))}`;
 }
 
 /** Formats a verdict as a green "allow", a red "deny" or "undecided". */

@@ -1,5 +1,5 @@
 import { readFile } from "node:fs/promises";
-import { formatList, messageOf } from "@bulrush/base";
+import { formatList, messageOf, printable } from "@bulrush/base";
 import { docsLink } from "@bulrush/base/docs";
 import type { TypedKubeClient } from "@bulrush/kube/typed-client";
 import {
@@ -93,7 +93,7 @@ async function run(args: Arguments, io: CommandIo): Promise<number> {
       );
     if (uncleaned.length === 0) return statusFailures.length === 0 ? 0 : 1;
     await io.err.write(
-      `error: Some nodes were not cleaned:\n  ${uncleaned.join("\n  ")}\n` +
+      `error: Some nodes were not cleaned:\n  ${uncleaned.map(printable).join("\n  ")}\n` +
         `They keep the last policy and drop the traffic of new pods. See ${docsLink("how-to/uninstall.md#clean-up-nodes-later")}\n`,
     );
     return 1;

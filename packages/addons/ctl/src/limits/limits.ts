@@ -1,4 +1,4 @@
-import { pluralize } from "@bulrush/base";
+import { pluralize, printable } from "@bulrush/base";
 import {
   DEFAULT_LIMITS,
   explainBounds,
@@ -109,7 +109,7 @@ export const limits: Command = withOutputFormat({
       await io.out.write(formatForecast(inputs, forecast, live, isPlanned, io.out));
       // The row about failover says the same as this warning.
       for (const { message } of forecast.warnings.filter(({ code }) => code !== "drops-healthy-without-one"))
-        await writeMessage(io.out, `${io.out.style("yellow", "warning:")} ${message}`);
+        await writeMessage(io.out, `${io.out.style("yellow", "warning:")} ${printable(message)}`);
       // Helm values mean nothing to replicas that read typha.cfg.
       const usesChart = live === undefined || live.status.limits.configMapUid !== undefined;
       await io.out.write(formatRecommendation(recommendation, inputs.typhas, usesChart));

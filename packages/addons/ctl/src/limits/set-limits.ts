@@ -196,7 +196,8 @@ async function printPlan(
     ["moves", `${about}${moves} of ${total} connections ${isDryRun ? "would" : "will"} move because of this change`],
   ] as const;
   for (const [name, value] of rows) await out.write(formatField(name, value, 22, out));
-  for (const { message } of warnings) await writeMessage(out, `${out.style("yellow", "warning:")} ${message}`);
+  for (const { message } of warnings)
+    await writeMessage(out, `${out.style("yellow", "warning:")} ${printable(message)}`);
   await out.flush();
 }
 

@@ -71,11 +71,11 @@ const PLAIN: Pick<Output, "style"> = { style: (_style, text) => text };
 /** Formats a failing flow with its expected and actual values and its deciding rules. */
 function flowLines({ flow, error, verdict, differences }: FlowResult, out: Pick<Output, "style">): string[] {
   const lines = [flowText(flow)];
-  if (error !== undefined) return [...lines, `  cannot be evaluated: ${error}`];
+  if (error !== undefined) return [...lines, `  cannot be evaluated: ${printable(error)}`];
   for (const { field, expected, actual } of differences)
     lines.push(
-      `  ${out.style("green", `- expected ${field}: ${expected}`)}`,
-      `  ${out.style("red", `+ actual   ${field}: ${actual}`)}`,
+      `  ${out.style("green", `- expected ${field}: ${printable(expected)}`)}`,
+      `  ${out.style("red", `+ actual   ${field}: ${printable(actual)}`)}`,
     );
   const sides = [
     ...(["egress", "ingress"] as const).map((direction) => [direction, direction, verdict?.[direction]] as const),
@@ -87,7 +87,7 @@ function flowLines({ flow, error, verdict, differences }: FlowResult, out: Pick<
     for (const line of side === undefined ? [] : sideLines(label, direction, side, out, false)) lines.push(`  ${line}`);
   if (verdict !== undefined)
     for (const line of [...nodeEndsText(verdict), ...(verdict.notes ?? []).map((note) => `note: ${note}`)])
-      lines.push(`  ${line}`);
+      lines.push(`  ${printable(line)}`);
   return lines;
 }
 

@@ -1,4 +1,4 @@
-import { spellingHint } from "@bulrush/base";
+import { printable, spellingHint } from "@bulrush/base";
 import { readYamlDocument } from "@bulrush/kube/yaml";
 import { formatPath } from "@bulrush/model";
 import type { FlowText } from "@bulrush/verdict";
@@ -131,7 +131,7 @@ export function readTestFile(source: string, file: string): TestFile {
     const path = (issue.path ?? []).map(({ key }) => key as string | number);
     return `${file}:${document.lineOf(path)}: ${issue.message}${path.length === 0 ? "" : ` (at ${formatPath(path)})`}`;
   });
-  throw inputError(problems.join("\n"));
+  throw inputError(problems.map(printable).join("\n"));
 }
 
 /** Lists a test's flows, and gives it a default name such as "shop/web -> shop/db TCP 5432: allow". */

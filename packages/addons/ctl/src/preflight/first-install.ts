@@ -2,7 +2,7 @@
  * The checks that the chart's initialize hook runs before it changes anything. They are those that need only Nodes and
  * DaemonSets. The other cluster checks compare Bulrush with a Calico installation, which a first install does not have.
  */
-import { messageOf } from "@bulrush/base";
+import { messageOf, printable } from "@bulrush/base";
 import type { KubernetesDatastoreConfig } from "@bulrush/datastore";
 import type { V1Node } from "@kubernetes/client-node";
 import type { CommandIo } from "../cli/io.ts";
@@ -40,7 +40,7 @@ export async function checkFirstInstall(io: CommandIo): Promise<void> {
     containers = await readNodeContainers(config);
   } catch (error) {
     if (!isOperational(error)) throw error;
-    return io.out.write(`Skipped the preflight checks: ${messageOf(error)}\n`);
+    return io.out.write(`Skipped the preflight checks: ${printable(messageOf(error))}\n`);
   }
   const findings = [
     ...checkDistribution(nodes, containers),
@@ -48,7 +48,7 @@ export async function checkFirstInstall(io: CommandIo): Promise<void> {
     ...checkEnforcers(nodes, containers),
   ];
   for (const { status, message, remedy } of findings)
-    await io.out.write(`Preflight ${status}: ${message}${remedy && `. ${remedy}`}\n`);
+    await io.out.write(`Preflight ${status}: ${printable(message)}${remedy && `. ${printable(remedy)}`}\n`);
   const proof = provedIncompatibility(nodes, containers);
   if (proof !== undefined) throw inputError(`${proof.message}. No node was changed. ${proof.remedy}. ${NEXT_STEPS}`);
 }

@@ -1,5 +1,5 @@
 import type { ResourceId } from "@bulrush/convert";
-import { messageOf, pushAll } from "@bulrush/base";
+import { messageOf, printable, pushAll } from "@bulrush/base";
 import { datastoreCodeOf } from "@bulrush/datastore";
 import pMap from "p-map";
 import type { CommandIo } from "../cli/io.ts";
@@ -51,8 +51,8 @@ export async function printWriteResults(
     for (const { id, action, code, message } of results) {
       const name = `${typeName(id)}/${id.namespace === "" ? "" : `${id.namespace}/`}${id.name}`;
       const hint = hintFor(code, id);
-      if (action !== "failed") await io.out.write(`${name} ${action}${suffix}\n`);
-      else await io.err.write(`${io.err.style("red", "error:")} ${name}: ${message}${hint}\n`);
+      if (action !== "failed") await io.out.write(`${printable(name)} ${action}${suffix}\n`);
+      else await io.err.write(`${io.err.style("red", "error:")} ${printable(`${name}: ${message}`)}${hint}\n`);
     }
   return results.some(({ action }) => action === "failed") ? 1 : 0;
 }
