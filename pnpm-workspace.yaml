@@ -18,3 +18,12 @@ packageExtensions:
   dependency-cruiser:
     dependencies:
       typescript: 5.9.3
+  # npm reads package.json for an install from Git, and rejects the protocol `workspace:`.
+  bulrush:
+    dependencies:
+      "@bulrush/agent": workspace:*
+      "@bulrush/ctl": workspace:*
+      "@bulrush/e2e": workspace:*
+      "@bulrush/manager": workspace:*
+      "@bulrush/testkit": workspace:*
+      "@bulrush/typha": workspace:*

@@ -10,6 +10,8 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 export const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
 const PNPM = "12.21.0";
 const STAMP = join(ROOT, "node_modules", ".bulrush-stamp");
+/** npm writes this file when it installs into node_modules, which leaves a tree that pnpm did not make. */
+const NPM_LOCKFILE = join(ROOT, "node_modules", ".package-lock.json");
 const BINS = [
   "node",
   "pnpm",
@@ -84,8 +86,16 @@ function isReady(expectedStamp) {
   return BINS.every((bin) => existsSync(join(ROOT, "node_modules", ".bin", bin)));
 }
 
+/** Empties node_modules, except for the cache of downloaded and compiled tools. */
+function removePackages() {
+  const modules = join(ROOT, "node_modules");
+  for (const name of readdirSync(modules))
+    if (name !== ".cache") rmSync(join(modules, name), { recursive: true, force: true });
+}
+
 /** Installs the npm packages and Node into node_modules. Returns false if they were already up to date. */
 function installPackages() {
+  if (existsSync(NPM_LOCKFILE)) removePackages();
   const expectedStamp = stamp();
   if (isReady(expectedStamp)) return false;
   log("installing packages and Node 24 into node_modules (about 15 s)");

@@ -16,6 +16,25 @@ contents:
   - { src: ../lib/bulrush/bin/bulrush-manager, dst: /usr/bin/bulrush-manager, type: symlink }
   - { src: ../lib/bulrush/bin/bulrush-typha, dst: /usr/bin/bulrush-typha, type: symlink }
   - { src: ../lib/bulrush/bin/bulrushctl, dst: /usr/bin/bulrushctl, type: symlink }
+  - { src: ../lib/bulrush/bin/bulrushctl, dst: /usr/bin/kubectl-bulrush, type: symlink }
+  - src: ${PAGES}/completion.bash
+    expand: true
+    dst: /usr/share/bash-completion/completions/bulrushctl
+    file_info: { mode: 0o644 }
+  - src: ${PAGES}/completion.fish
+    expand: true
+    dst: /usr/share/fish/vendor_completions.d/bulrushctl.fish
+    file_info: { mode: 0o644 }
+  - src: ${PAGES}/completion.zsh
+    expand: true
+    dst: /usr/share/zsh/vendor-completions/_bulrushctl
+    packager: deb
+    file_info: { mode: 0o644 }
+  - src: ${PAGES}/completion.zsh
+    expand: true
+    dst: /usr/share/zsh/site-functions/_bulrushctl
+    packager: rpm
+    file_info: { mode: 0o644 }
   - { src: bulrush-agent.service, dst: /usr/lib/systemd/system/bulrush-agent.service, file_info: { mode: 0o644 } }
   - { src: bulrush-manager.service, dst: /usr/lib/systemd/system/bulrush-manager.service, file_info: { mode: 0o644 } }
   - { src: bulrush-typha.service, dst: /usr/lib/systemd/system/bulrush-typha.service, file_info: { mode: 0o644 } }

@@ -8,6 +8,7 @@ import { type Build, sha256Of } from "./build.ts";
 import { buildChart } from "./chart.ts";
 import { buildCli } from "./cli.ts";
 import { buildImages } from "./images.ts";
+import { buildNpmArchive } from "./npm.ts";
 import { HELP, type Options, parseOptions } from "./options.ts";
 import { buildPackages } from "./packages.ts";
 import { buildPayload } from "./payload.ts";
@@ -25,6 +26,7 @@ async function release(build: Build): Promise<void> {
   const digests = Object.entries(images).map(([target, { digest }]) => [`bulrush-${target}`, digest]);
   if (parts.includes("chart")) await buildChart(build, Object.fromEntries(digests));
   if (parts.includes("cli")) await buildCli(build);
+  if (parts.includes("packages")) await buildNpmArchive(build);
   for (const arch of parts.includes("packages") ? build.architectures : []) {
     progress(`Building the deb and rpm packages for ${arch}`);
     const payload = join(build.work, `packages-${arch}`);

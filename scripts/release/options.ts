@@ -17,6 +17,7 @@ Needs buildah and micromamba. Log in to the registry with \`docker login\` or \`
   --out DIR             Write the files here, in place of an earlier release. Default: dist/release.
   --platforms LIST      Default: linux/amd64,linux/arm64. bulrushctl is also built for macOS on these architectures.
   --only PARTS          Build only some of images,chart,cli,packages. The chart includes the plain manifests.
+                        The packages are deb, rpm and npm.
   --download-url URL    Where the files will be published, for the krew manifest. The URL of a GitHub release also
                         gives messages and alerts their links to the documentation.
   --version VERSION     Default: the version in package.json.

@@ -34,6 +34,15 @@ function writeSettingsPages(directory: string, docsLocation: string): void {
   }
 }
 
+/** Writes `completion.SHELL` into `directory`. It runs the sources, because the payload may be for another architecture. */
+async function writeCompletions(directory: string): Promise<void> {
+  const ctl = join(import.meta.dirname, "../../packages/addons/ctl/bin/bulrushctl.ts");
+  for (const shell of ["bash", "zsh", "fish"]) {
+    const { stdout } = await promisify(execFile)(process.execPath, ["--conditions=bulrush-source", ctl, "completion", shell]);
+    writeFileSync(join(directory, `completion.${shell}`), stdout);
+  }
+}
+
 /**
  * Writes `bulrush-agent` as a deb and an rpm, and returns their paths in that order. Installs nfpm into the cache on
  * first use.
@@ -50,6 +59,7 @@ export async function buildPackages(options: PackageOptions): Promise<string[]> 
   chmodSync(payload, 0o755);
   await using pages = await mkdtempDisposable(join(tmpdir(), "bulrush-pages-"));
   writeSettingsPages(pages.path, docsUrl ?? "/usr/lib/bulrush/docs");
+  await writeCompletions(pages.path);
   for (const path of paths)
     await promisify(execFile)(nfpm, ["package", "--target", path], {
       cwd: join(import.meta.dirname, "../../deploy/packages"),
