@@ -38,7 +38,12 @@ function writeSettingsPages(directory: string, docsLocation: string): void {
 async function writeCompletions(directory: string): Promise<void> {
   const ctl = join(import.meta.dirname, "../../packages/addons/ctl/bin/bulrushctl.ts");
   for (const shell of ["bash", "zsh", "fish"]) {
-    const { stdout } = await promisify(execFile)(process.execPath, ["--conditions=bulrush-source", ctl, "completion", shell]);
+    const { stdout } = await promisify(execFile)(process.execPath, [
+      "--conditions=bulrush-source",
+      ctl,
+      "completion",
+      shell,
+    ]);
     writeFileSync(join(directory, `completion.${shell}`), stdout);
   }
 }

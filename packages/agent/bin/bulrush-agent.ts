@@ -26,7 +26,7 @@ Options:
 Exit codes:
   0    stopped by a signal
   1    the dataplane failed, the datastore is no longer ready and no state is saved, or Calico's Felix is running
-  2    the command line is invalid
+  2    the command line is invalid, or there are no settings and no datastore
   129  a configuration change requires a restart
 
 Exit codes of cleanup and hand-over:

@@ -1,7 +1,7 @@
 import { systemClock } from "@bulrush/base";
 import { releaseGarbage, tuneForStartup, tuneForSteadyState } from "@bulrush/base/heap";
 import { changedSettings, type FelixConfig } from "@bulrush/config";
-import { budgetFromEnvironment } from "@bulrush/datastore";
+import { budgetFromEnvironment, isUnconfigured, unconfiguredMessage } from "@bulrush/datastore";
 import { trimNativeHeap } from "@bulrush/netlink";
 import {
   createLogger,
@@ -59,6 +59,10 @@ export async function runAgent(options: ProcessOptions): Promise<number> {
   // Without a SIGUSR1 handler, Node.js would open its debugger port to every process on the host.
   process.on("SIGUSR1", () => logger.warn("Ignoring SIGUSR1: the agent does not support heap profiles"));
   const local = readLocalSettings(options).loaded;
+  if (isUnconfigured(local, options.env)) {
+    process.stderr.write(unconfiguredMessage(PROGRAM, "FELIX_TYPHAADDR"));
+    return 2;
+  }
   let running = local;
   process.on("SIGHUP", () => {
     const { loaded, problems } = readLocalSettings(options);

@@ -45,3 +45,4 @@ export { openPodAddressWriter, type PodAddressWriter } from "./drivers/kubernete
 export { FELIX_SYNCER_KINDS } from "./syncer/syncer-kinds.ts";
 export { adoptNets, type Managed, ownsAtomicNets } from "./drivers/kubernetes/writer/field-owners.ts";
 export { etcdPorts } from "./drivers/etcd/etcd-config.ts";
+export { isUnconfigured, unconfiguredMessage } from "./unconfigured.ts";

@@ -31,7 +31,7 @@ Options:
 Exit codes:
   0  stopped by SIGTERM or SIGINT, after draining all clients
   1  internal error; see standard error
-  2  invalid command line
+  2  invalid command line, or no settings and no datastore
 With invalid settings, Typha keeps running, reports the errors and rereads the settings every second.
 `;
 

@@ -14,6 +14,7 @@ export function runManager(env: NodeJS.ProcessEnv, configFile = "/etc/bulrush/ma
   return runDaemon({
     program: "bulrush-manager",
     env,
+    typhaVariable: "MANAGER_TYPHAADDR",
     readSettings: () => loadManagerConfig(readLocalSources(env, configFile)),
     start({ loaded: { values: config }, ...daemon }) {
       const { datastore, clock } = daemon;

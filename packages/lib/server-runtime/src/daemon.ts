@@ -1,6 +1,6 @@
 import { systemClock } from "@bulrush/base";
 import type { commonSettings, LoadedConfig, ValuesOf } from "@bulrush/config";
-import type { DatastoreConfig } from "@bulrush/datastore";
+import { type DatastoreConfig, isUnconfigured, unconfiguredMessage } from "@bulrush/datastore";
 import {
   createLogger,
   createMetrics,
@@ -35,6 +35,8 @@ export interface Daemon<Config> extends Omit<DaemonRuntime, "random"> {
 interface DaemonOptions<Config> {
   readonly program: string;
   readonly env: Env;
+  /** The variable with which the server can read from Typha instead of a datastore. */
+  readonly typhaVariable?: string;
   /** Reads the settings from all sources. Must not throw. */
   readonly readSettings: () => LoadedConfig<Config>;
   /** Starts the server. Called once, when the settings are valid. */
@@ -46,13 +48,17 @@ const STOP_EXTRA_MS = 10_000;
 
 /**
  * Runs a server's process and resolves with its exit code, which is 0 after SIGTERM or SIGINT. Invalid settings are not
- * fatal: they are logged, reported in readiness and reread every second.
+ * fatal: they are logged, reported in readiness and reread every second. Without any settings or datastore, the code is 2.
  *
  * Startup order is early logger, settings, health server, logger, metrics, server; shutdown reverses it. The health
  * server starts early so that probes receive an explanation instead of a refused connection.
  */
 export async function runDaemon<Config extends DaemonSettings>(options: DaemonOptions<Config>): Promise<number> {
   const { program, env, readSettings } = options;
+  if (isUnconfigured(readSettings(), env)) {
+    process.stderr.write(unconfiguredMessage(program, options.typhaVariable));
+    return 2;
+  }
   extendConnectTimeout();
   const clock = systemClock({ keepAlive: true });
   const { EarlyLogSeverityScreen, LogSeverityScreen, ShutdownTimeoutSecs = 0 } = readSettings().values;
