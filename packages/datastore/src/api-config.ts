@@ -1,6 +1,6 @@
 import { closeSync, constants, fstatSync, openSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { messageOf, nearestName } from "@bulrush/base";
+import { decodeText, messageOf, nearestName } from "@bulrush/base";
 import type * as Yaml from "@bulrush/kube/yaml";
 import { CALICO_V3, isObject, type JsonObject } from "@bulrush/model";
 import { type Env, omitUndefined } from "./api/environment.ts";
@@ -109,7 +109,7 @@ function readText(file: string): string {
     const { size } = stat;
     if (!stat.isFile()) throw new Error("not a regular file");
     if (size > MAX_BYTES) throw new Error(`file size is ${size} bytes, limit is ${MAX_BYTES}`);
-    return readFileSync(fd, "utf8");
+    return decodeText(readFileSync(fd));
   } catch (error) {
     throw badConfig(file, `cannot be read: ${messageOf(error)}`, error);
   } finally {

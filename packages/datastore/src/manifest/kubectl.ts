@@ -76,7 +76,7 @@ export function isToolPath(path: string): boolean {
  * spell `apiVersion` in another way.
  */
 export function mayDefineObjects(text: string): boolean {
-  return /apiVersion|\\(?:x|u00|U0{6})[4-7]|\\\r?\n|![!<]\S*binary|^%TAG/m.test(text);
+  return /apiVersion|\\(?:x|u00|U0{6})[4-7]|\\[\r\n\u0085\u2028\u2029]|![!<]\S*binary|^%TAG/m.test(text);
 }
 
 /**

@@ -72,7 +72,7 @@ test("loadManifests() distinguishes Kubernetes and Calico kinds but treats both 
 
 test("loadManifests() reports invalid files and reads the rest", async () => {
   const path = directory({ "a.yaml": tier("a"), "b.yaml": "", "c.yaml": "x".repeat(200), "d.yaml": tier("d") });
-  writeFileSync(join(path, "b.yaml"), Buffer.from([0x61, 0xff]));
+  writeFileSync(join(path, "b.yaml"), Buffer.from([0x61, 0x00, 0xff]));
   const loaded = await loadManifests(path, { maxFileBytes: 150 });
   assert.deepEqual(namesOf(loaded), ["a.yaml a", "d.yaml d"]);
   assert.deepEqual(loaded.problems.map(formatProblem), [

@@ -85,7 +85,7 @@ export async function loadAppliedManifests(path: string, options: LoadOptions = 
       hasObjects ||= isObject(object.value) && "apiVersion" in object.value && "metadata" in object.value;
       return readManifestObject(object, options.namespace);
     };
-    const parsed = parseManifest(text, file, read, kubectlItemsOf);
+    const parsed = parseManifest(text, file, read, kubectlItemsOf, "reject", "error");
     return !isTool || hasObjects || /^\W*apiVersion\b/m.test(text) ? parsed : EMPTY_MANIFEST;
   };
   const walk = path !== "-" && (await isDirectory(path)) ? walkDirectory(path) : undefined;

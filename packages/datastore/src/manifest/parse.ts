@@ -6,7 +6,7 @@ import {
   type SourcePosition,
   truncateProblem,
 } from "@bulrush/convert";
-import { readYamlDocuments } from "@bulrush/kube/yaml";
+import { findKubectlDifference, readYamlDocuments } from "@bulrush/kube/yaml";
 import {
   applyDefaults,
   fieldsOf,
@@ -60,6 +60,8 @@ export interface ManifestObject {
  * @param read Turns each object into resources and problems.
  * @param listItems Returns the items of a list, given whether the value is itself an item.
  * @param duplicates How to treat a repeated key. Unless it is rejected, its last value wins.
+ * @param ambiguity The severity if kubectl reads the file differently. A datastore only warns, because refusing a stored
+ *   file would remove its policy.
  */
 export function parseManifest(
   text: string,
@@ -67,6 +69,7 @@ export function parseManifest(
   read: (object: ManifestObject) => ParsedManifest = readManifestObject,
   listItems: ListItems = itemsOf,
   duplicates: "reject" | "warn" | "accept" = "reject",
+  ambiguity: Problem["severity"] = "warning",
 ): ParsedManifest {
   const resources: ManifestResource[] = [];
   const problems: Problem[] = [];
@@ -99,6 +102,11 @@ export function parseManifest(
         pushAll(problems, parsed.problems);
       }
     }
+  }
+  const difference = findKubectlDifference(text);
+  if (difference !== undefined) {
+    const source = { file, document: 0, line: difference.line };
+    problems.push({ severity: ambiguity, message: difference.problem, source });
   }
   return { resources, problems: boundedProblems(problems, MAX_PROBLEMS).map(truncateProblem) };
 }

@@ -1,5 +1,6 @@
+import { isUtf8 } from "node:buffer";
 import { promises as fs } from "node:fs";
-import { messageOf, readAtMost } from "@bulrush/base";
+import { decodeText, messageOf, readAtMost } from "@bulrush/base";
 import { type ParsedManifest, parseManifest } from "./parse.ts";
 
 /** Size of one manifest file. A larger file is reported as a problem and not parsed. */
@@ -12,13 +13,10 @@ export type ManifestParser = (text: string, file: string) => ParsedManifest;
 
 /** Parses the bytes of a manifest. Never throws. */
 function parseManifestBytes(bytes: Uint8Array, file: string, parse: ManifestParser = parseManifest): ParsedManifest {
-  let text: string;
-  try {
-    text = new TextDecoder("utf-8", { fatal: true }).decode(bytes);
-  } catch {
-    return failedManifest(file, "Not UTF-8 text");
-  }
-  return parse(text, file);
+  const text = decodeText(bytes);
+  // A corrupt or encrypted file must fail as a whole, even if parts of it parse. kubectl rejects NUL too.
+  const isBinary = text.includes("\0") && !isUtf8(bytes);
+  return isBinary ? failedManifest(file, "Not UTF-8 text") : parse(text, file);
 }
 
 /** Returns a parse result with no resources and one file-level error. */

@@ -8,6 +8,7 @@ export { type CancelTimer, type Clock, type CpuClock, sleep, systemClock } from 
 export { closing } from "./closing.ts";
 export { CodedError, type CodedErrorOptions, hasCode, ignoreMissing, messageOf } from "./coded-error.ts";
 export { compareCodePoints, compareStrings } from "./compare.ts";
+export { decodeText, decodeTextStream } from "./decode-text.ts";
 export { parseDurationNs } from "./duration.ts";
 export type { Exhaustive } from "./exhaustive.ts";
 export { formatList } from "./format-list.ts";

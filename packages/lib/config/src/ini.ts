@@ -21,7 +21,7 @@ export interface IniResult {
 export function parseIni(text: string): IniResult {
   const entries: IniEntry[] = [];
   const problems: { line: number; message: string }[] = [];
-  const lines = text.replace(/^\uFEFF/, "").split(/\r\n|\n|\r/);
+  const lines = text.split(/\r\n|\n|\r/);
   for (const [index, raw] of lines.entries()) {
     const line = index + 1;
     const content = raw.trim();

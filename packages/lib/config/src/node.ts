@@ -1,5 +1,5 @@
 import { existsSync, readFileSync } from "node:fs";
-import { hasCode, messageOf } from "@bulrush/base";
+import { decodeText, hasCode, messageOf } from "@bulrush/base";
 import type { ConfigSources } from "./sources.ts";
 
 /**
@@ -9,7 +9,7 @@ import type { ConfigSources } from "./sources.ts";
 export function readLocalSources(env: Readonly<Record<string, string | undefined>>, fileName: string): ConfigSources {
   const sources = { env, fileName, fileExists: existsSync };
   try {
-    return { ...sources, fileText: readFileSync(fileName, "utf8") };
+    return { ...sources, fileText: decodeText(readFileSync(fileName)) };
   } catch (error) {
     if (hasCode(error, "ENOENT") || hasCode(error, "ENOTDIR")) return sources;
     return { ...sources, fileError: `Cannot read "${fileName}": ${messageOf(error)}` };

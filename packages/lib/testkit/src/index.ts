@@ -16,3 +16,4 @@ export { type RecordingLogger, recordingLogger } from "./recording-logger.ts";
 export { gobStructDefinition } from "./gob.ts";
 export { runReadme } from "./run-readme.ts";
 export { type Check, waitFor, type WaitOptions } from "./wait-for.ts";
+export { SAVED_FORMS } from "./saved-forms.ts";

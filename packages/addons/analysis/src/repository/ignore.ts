@@ -1,6 +1,7 @@
 /** Reads `.bulrushignore`. */
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
+import { decodeText } from "@bulrush/base";
 import ignore from "ignore";
 
 const IGNORE_FILE = ".bulrushignore";
@@ -71,7 +72,7 @@ export function commonIgnoreRules({ baseline, proposed }: IgnoreChange): IgnoreC
 function readOptional(file: string): string {
   try {
     const stat = statSync(file);
-    return stat.isFile() && stat.size <= 1024 * 1024 ? readFileSync(file, "utf8") : "";
+    return stat.isFile() && stat.size <= 1024 * 1024 ? decodeText(readFileSync(file)) : "";
   } catch {
     return "";
   }

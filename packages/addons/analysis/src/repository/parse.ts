@@ -70,7 +70,7 @@ export function parseRepositoryFile(text: string, file: string, options: ParseOp
   const source = substitute(text, options.variables);
   // A repeated key in another tool's file, or in a chart's output, is not worth a warning.
   const duplicates = !options.isRendered && mayBeRelevant(text) ? "warn" : "accept";
-  const { resources, problems } = parseManifest(source, file, read, kubectlItemsOf, duplicates);
+  const { resources, problems } = parseManifest(source, file, read, kubectlItemsOf, duplicates, "error");
   const isMalformed = problems.length > 0 && problems.every(({ path }) => path === undefined);
   if (isMalformed && options.isDiscovered && resources.length === 0 && !mayBeRelevant(text))
     return { ...EMPTY_MANIFEST, foreign, isUnreadable: mayDefineObjects(text) };

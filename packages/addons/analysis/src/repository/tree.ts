@@ -12,7 +12,7 @@ import {
   statSync,
 } from "node:fs";
 import { join, relative } from "node:path";
-import { getOrInsert, pushAll } from "@bulrush/base";
+import { decodeText, getOrInsert, pushAll } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
 import {
   DEFAULT_MAX_FILE_BYTES,
@@ -225,11 +225,12 @@ export class Tree {
       // Rendering reports the file.
     }
     if (fd !== undefined) closeSync(fd);
-    const text = bytes.length > DEFAULT_MAX_FILE_BYTES ? "" : bytes.toString();
+    const text = bytes.length > DEFAULT_MAX_FILE_BYTES ? "" : decodeText(bytes);
     const id = this.id(file);
     const read = () => ({ text, digest: `${id} ${hash("sha256", bytes, "base64")}` });
     // The other copy usually has the same text, and comparing is cheaper than hashing. Decoding can lose bytes.
-    const isKept = bytes.length < MAX_KEPT_BYTES && !text.includes("\ufffd");
+    const isKept =
+      bytes.length < MAX_KEPT_BYTES && !text.includes("\ufffd") && Buffer.byteLength(text) === bytes.length;
     const other = isKept ? this.once(`text ${id}`, read) : undefined;
     const own = other?.text === text ? other : read();
     this.#digests.set(file, own.digest);

@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { dirname, isAbsolute, join } from "node:path";
-import { messageOf } from "@bulrush/base";
+import { decodeText, messageOf } from "@bulrush/base";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
@@ -50,10 +50,10 @@ export const testCommand: Command = withOutputFormat({
     const [path, ...extraArgs] = args.positionals;
     if (path === undefined || extraArgs.length > 0)
       throw usageError("Specify exactly one test file: bulrushctl test FILE");
-    const text = await readFile(path, "utf8").catch((error: unknown) => {
+    const bytes = await readFile(path).catch((error: unknown) => {
       throw inputError(`Cannot read "${path}": ${messageOf(error)}`, error);
     });
-    const file = readTestFile(text, path);
+    const file = readTestFile(decodeText(bytes), path);
     const cluster = await readStateUnderTest(file, path, args, io);
     // Skipping an invalid policy could allow traffic that no test covers, so invalid manifests fail the run.
     const invalidSummary = summarizeInvalid(cluster.problems);

@@ -2,7 +2,7 @@
 import { existsSync, lstatSync, readFileSync, statSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
 import { DECLARATION_FILE, type Declaration, type Root } from "@bulrush/analysis/repository";
-import { messageOf, printable } from "@bulrush/base";
+import { decodeText, messageOf, printable } from "@bulrush/base";
 import { readYamlDocuments } from "@bulrush/kube/yaml";
 import { isObject, type JsonObject, sameValue } from "@bulrush/model";
 import * as v from "valibot";
@@ -106,7 +106,7 @@ function readDeclaration(file: string): Declaration {
   const invalid = (reason: string): Error => inputError(`Cannot read the roots in ${file}: ${reason}`);
   let text: string;
   try {
-    text = readFileSync(file, "utf8");
+    text = decodeText(readFileSync(file));
   } catch (error) {
     throw invalid(messageOf(error));
   }

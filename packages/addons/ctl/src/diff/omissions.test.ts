@@ -99,7 +99,7 @@ const CASES: readonly (readonly [title: string, before: Files, change: Files, co
   ["a policy in node_modules", {}, { "node_modules/open.yaml": OPEN }, 1],
   ["a policy in the items of a ConfigMap", {}, { "c.yaml": { ...configMap("c", {}), items: [OPEN] } }, 1],
   ["a second definition in one directory", {}, { "shop/z.yaml": policy("deny", {}) }, 1],
-  ["a UTF-16 policy in a hidden file", {}, { ".p.yaml": Buffer.from(`\ufeff${JSON.stringify(OPEN)}`, "utf16le") }, 2],
+  ["a UTF-16 policy in a hidden file", {}, { ".p.yaml": Buffer.from(`\ufeff${JSON.stringify(OPEN)}`, "utf16le") }, 1],
   ["files of other tools", {}, { ".github/ci.yml": "on: [", "tsconfig.json": "{ // a\n[", ".git/p.yaml": OPEN }, 0],
   [
     "harmless kinds",

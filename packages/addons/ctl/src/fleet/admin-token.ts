@@ -1,4 +1,5 @@
 import { readFile } from "node:fs/promises";
+import { decodeText } from "@bulrush/base";
 import { ADMIN_AUDIENCE, ADMIN_SERVICE_ACCOUNT } from "@bulrush/proto/admin";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -15,7 +16,7 @@ export function tokenFileOf(args: Arguments, io: CommandIo): string | undefined 
 }
 
 export async function readToken(file: string): Promise<string> {
-  return (await readFile(file, "utf8")).trim();
+  return decodeText(await readFile(file)).trim();
 }
 
 /**

@@ -140,7 +140,7 @@ async function* readParts(path: string, io: CommandIo, onLoss: (message: string)
   let document = "";
   let cutLines = 0;
   for await (const { number, text: line } of readLines(path, io)) {
-    const text = line.replace(/^\uFEFF/, "").trimEnd();
+    const text = line.trimEnd();
     // The export can be cut off after its first character.
     if (document === "{" && text.startsWith("{")) {
       document = "";

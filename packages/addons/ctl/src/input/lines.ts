@@ -1,6 +1,5 @@
 import { createReadStream } from "node:fs";
-import { StringDecoder } from "node:string_decoder";
-import { messageOf } from "@bulrush/base";
+import { decodeTextStream, messageOf } from "@bulrush/base";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 
@@ -29,14 +28,18 @@ export async function* readLines(path: string, io: CommandIo): AsyncGenerator<In
 
 /** Yields the lines of a stream. Throws if one is longer than {@link MAX_LINE_BYTES}. */
 async function* splitLines(source: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
-  const decoder = new StringDecoder();
+  let endsWithCr = false;
   let rest = "";
-  for await (const chunk of source) {
-    const lines = decoder.write(chunk).split("\n");
+  for await (const chunk of decodeTextStream(source)) {
+    if (chunk === "") continue;
+    // A CRLF can span two chunks.
+    const text = endsWithCr && chunk.startsWith("\n") ? chunk.slice(1) : chunk;
+    endsWithCr = chunk.endsWith("\r");
+    const lines = text.split(/\r\n|\n|\r/);
     lines[0] = rest + lines[0];
     rest = lines.pop() ?? "";
-    for (const line of lines) yield line.replace(/\r$/, "");
+    for (const line of lines) yield line;
     if (rest.length > MAX_LINE_BYTES) throw new Error(`A line is longer than ${MAX_LINE_BYTES} bytes`);
   }
-  yield rest + decoder.end();
+  yield rest;
 }

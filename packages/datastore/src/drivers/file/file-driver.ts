@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { type Clock, messageOf } from "@bulrush/base";
+import { type Clock, decodeText, messageOf } from "@bulrush/base";
 import {
   boundedProblems,
   type ConvertedItem,
@@ -190,7 +190,7 @@ export class FileDriver implements DatastoreDriver {
   /** Blank files count, because `echo "$UNSET" >FILE` writes a newline. */
   async #isTruncated({ path, absolute, bytes }: ManifestFile): Promise<boolean> {
     if (!this.#config.keepsLastPolicy || bytes > MAX_BLANK_BYTES || this.#saved.get(path).length === 0) return false;
-    return (await readFile(absolute, "utf8").catch(() => "")).trim() === "";
+    return (await readFile(absolute).then(decodeText, () => "")).trim() === "";
   }
 
   /** Applies the saved versions of the files that the first listing could not reach. */

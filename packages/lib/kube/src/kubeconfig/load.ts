@@ -1,9 +1,10 @@
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { messageOf } from "@bulrush/base";
+import { decodeText, messageOf } from "@bulrush/base";
 import * as v from "valibot";
 import { KubeError } from "../errors.ts";
 import type { KubeSettings } from "../settings.ts";
+import { findHiddenLineBreak } from "../yaml/kubectl-difference.ts";
 import { readYamlDocument } from "../yaml/read.ts";
 import { environmentProxy } from "./environment-proxy.ts";
 
@@ -181,12 +182,15 @@ function readKubeconfigs({ kubeconfigInline, kubeconfig = [] }: KubeSettings): K
   if (kubeconfigInline !== undefined) return [parse("kubeconfigInline", ".", () => kubeconfigInline)];
   const files = kubeconfig.filter((file) => existsSync(file));
   if (files.length === 0 && kubeconfig.length > 0) throw badConfig(`no kubeconfig at ${kubeconfig.join(" or ")}`);
-  return files.map((file) => parse(file, dirname(file), () => readFileSync(file, "utf8")));
+  return files.map((file) => parse(file, dirname(file), () => decodeText(readFileSync(file))));
 }
 
 function parse(name: string, directory: string, read: () => string): Kubeconfig {
   try {
-    const document = readYamlDocument(read());
+    const text = read();
+    const difference = findHiddenLineBreak(text);
+    if (difference !== undefined) throw new Error(`line ${difference.line}: ${difference.problem}`);
+    const document = readYamlDocument(text);
     if ("problem" in document) throw new Error(`invalid YAML at line ${document.line}`);
     const result = v.safeParse(kubeconfigSchema(directory), document.value ?? {});
     if (!result.success)

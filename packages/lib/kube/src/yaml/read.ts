@@ -3,6 +3,7 @@ import type { FieldPath } from "@bulrush/model";
 import { constructFromEvents, defineScalarTag, EVENT_ID, FAILSAFE_SCHEMA, mapTag, parseEvents } from "js-yaml";
 import { type Document, isNode, LineCounter, parseAllDocuments, YAMLError } from "yaml";
 import { documentValue } from "./document-value.ts";
+import { parseJsonStream } from "./json-stream.ts";
 import { resolvePlainScalar, YAML_OPTIONS } from "./schema.ts";
 
 interface RepeatedKey {
@@ -15,7 +16,7 @@ export type YamlDocument =
   | {
       /** The parsed data, or null for an empty document. */
       readonly value: unknown;
-      /** Returns the line of a field, or of its nearest ancestor if the field is absent. Always 1 in JSON. */
+      /** Returns the line of a field, or of its nearest ancestor if the field is absent. In JSON, the document's first line. */
       readonly lineOf: (path: FieldPath) => number;
       /** The keys that replaced an earlier value. */
       readonly repeatedKeys?: readonly RepeatedKey[];
@@ -23,18 +24,33 @@ export type YamlDocument =
   | { readonly problem: string; readonly line: number };
 
 /**
- * Reads YAML or JSON as kubectl does. An invalid document does not affect the others. Never throws.
+ * Reads YAML with kubectl's scalars, JSON, or a stream of JSON objects. An invalid document does not affect the others.
+ * Never throws. `findKubectlDifference` tells whether kubectl reads the same documents.
  *
  * @param lastKeyWins Accepts a repeated key, as kubectl and Helm do.
  */
 export function readYamlDocuments(text: string, lastKeyWins = false): readonly YamlDocument[] {
-  const source = text.replace(/^\uFEFF/, "");
+  // The `yaml` package does not end a line at a lone CR.
+  const source = text.includes("\n") ? withoutDocumentMarks(text) : text.replaceAll("\r", "\n");
   try {
     if (/^\s*[{[]/.test(source)) return [{ value: JSON.parse(source), lineOf: () => 1 }];
     return readSimpleYaml(source);
   } catch {
-    return readFullYaml(source, lastKeyWins);
+    return readJsonStream(source) ?? readFullYaml(source, lastKeyWins);
   }
+}
+
+/**
+ * Removes the byte order marks that concatenating files leaves after `---`. kubectl skips them, unless that separator
+ * is the first line of its part.
+ */
+export function withoutDocumentMarks(text: string): string {
+  return text.replace(/\uFEFF(?<=(?:^|\n)(?!---)[^\n]*\n---\r?\n\uFEFF)(?=#|apiVersion:|kind:)/g, "");
+}
+
+function readJsonStream(source: string): YamlDocument[] | undefined {
+  const lineAt = lineIndex(source);
+  return parseJsonStream(source)?.map(({ value, offset }) => ({ value, lineOf: () => lineAt(offset) }));
 }
 
 /** Like {@link readYamlDocuments}, for a file that must not contain a second document. */
@@ -78,7 +94,7 @@ function readSimpleYaml(source: string): YamlDocument[] {
 function readFullYaml(source: string, lastKeyWins: boolean): YamlDocument[] {
   const lineAt = lineIndex(source);
   const invalid = (error: unknown): YamlDocument => ({
-    problem: messageOf(error),
+    problem: withIndentationHint(messageOf(error)),
     line: lineAt(error instanceof YAMLError ? error.pos[0] : 0),
   });
   try {
@@ -96,6 +112,12 @@ function readFullYaml(source: string, lastKeyWins: boolean): YamlDocument[] {
     // Extreme nesting overflows the parser's stack.
     return [invalid(error)];
   }
+}
+
+/** kubectl accepts continuation lines at any indentation, so the parser's message alone would be puzzling. */
+function withIndentationHint(message: string): string {
+  const mayBeMisindented = /sufficiently indented|^Missing closing .quote/.test(message);
+  return mayBeMisindented ? `${message}. Indent every further line of the value deeper than its key` : message;
 }
 
 function offsetOf(document: Document | undefined, path: FieldPath): number {

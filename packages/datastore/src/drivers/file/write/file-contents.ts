@@ -16,7 +16,7 @@ export function hasOneObject(text: string): boolean {
     count++;
     return { resources: [], problems: [] };
   });
-  return count === 1 && problems.length === 0;
+  return count === 1 && problems.every(({ severity }) => severity !== "error");
 }
 
 /**

@@ -1,6 +1,6 @@
 import { promises as fs } from "node:fs";
 import { join } from "node:path";
-import { assert, ignoreMissing } from "@bulrush/base";
+import { assert, decodeText, ignoreMissing } from "@bulrush/base";
 import { formatYaml } from "@bulrush/kube/yaml";
 import {
   builtInResources,
@@ -121,7 +121,7 @@ export class WriteSession {
   }
 
   #read(path: string): Promise<string> {
-    return fs.readFile(join(this.#index.directory, path), "utf8");
+    return fs.readFile(join(this.#index.directory, path)).then(decodeText);
   }
 
   async #stampAt(path: string): Promise<string | undefined> {
