@@ -255,7 +255,7 @@ spec: {ingress: [{action: Allow, source: {selector: "name ="}}]}
   {
     name: "values that agents cannot decode",
     files: {
-      "poison.yaml": `%YAML 1.1
+      "poison.yaml": `# Three services
 ---
 apiVersion: v1
 kind: Service

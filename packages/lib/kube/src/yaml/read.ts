@@ -72,7 +72,7 @@ const SIMPLE_SCHEMA = FAILSAFE_SCHEMA.withTags(
 
 /**
  * Parses YAML with the `js-yaml` package. Throws if the YAML is invalid or has aliases, merge keys or tags. The `yaml`
- * package is about ten times slower, so it runs only if the caller asks for a field's line number.
+ * package is several times slower, so it runs only if the caller asks for a field's line number.
  */
 function readSimpleYaml(source: string): YamlDocument[] {
   const events = parseEvents(source, {});
