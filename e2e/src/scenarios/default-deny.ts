@@ -81,9 +81,9 @@ function resources(): Resource[] {
   ];
 }
 
-async function followGuide({ store }: LabCluster, step: string): Promise<string> {
+async function runStep({ store }: LabCluster, step: string): Promise<string> {
   const outputs: string[] = [];
-  for (const block of readStep(`default-deny-${step}`)) {
+  for (const block of readStep(step)) {
     const command = ["--norc", "-euo", "pipefail", "-c", `${USE_CTL}\n${WITH_ADMIN}\n${block.script}`];
     const { all } = await execa("bash", command, { cwd: WORK_DIR, env: store.typhaEnv, all: true, stdin: "ignore" });
     expectOutput(block, all);
@@ -111,16 +111,16 @@ async function run({ progress }: ScenarioOptions): Promise<ScenarioFigures> {
     agentEnv: { FELIX_FLOWLOGSFLUSHINTERVAL: "1" },
   });
   const { cluster } = session;
-  const follow = (step: string): Promise<string> => {
+  const followGuide = (step: string): Promise<string> => {
     progress(`Guide: ${step}`);
-    return followGuide(cluster, step);
+    return runStep(cluster, step);
   };
   try {
     const [{ problems }] = await Promise.all([session.refresh(), cluster.startManager()]);
     assert.deepEqual(problems, []);
     cluster.prober.serve(must(cluster.network.host("oak"), "oak").namespace, "TCP", PORT);
 
-    await follow("stage");
+    await followGuide("default-deny-stage");
     await session.refresh();
     await expectCalls(cluster, RECORDED);
     const hasBothEnds = async (): Promise<void> => {
@@ -129,27 +129,28 @@ async function run({ progress }: ScenarioOptions): Promise<ScenarioFigures> {
       assert.equal(answered.length, 2 * RECORDED.length, JSON.stringify(flows));
     };
     await waitFor("the record has both ends of each call", hasBothEnds, WAIT);
-    const preview = await follow("preview");
+    const preview = await followGuide("default-deny-preview");
     assert.match(preview, /shop\/web +data\/db +8080/);
     assert.doesNotMatch(preview, /kube-system/);
 
-    assert.match(await follow("draft"), /shop: Workloads without traffic.*idle/);
+    assert.match(await followGuide("default-deny-draft"), /shop: Workloads without traffic.*idle/);
     assert.deepEqual(readdirSync(join(WORK_DIR, "drafts")).sort(), ["data.yaml", "edge.yaml", "shop.yaml"]);
-    await follow("check");
+    await followGuide("default-deny-check");
 
     // The mistake that the repair must correct: one namespace's draft is lost after the review.
     rmSync(join(WORK_DIR, "drafts", "data.yaml"));
-    await follow("enforce");
+    await followGuide("default-deny-enforce");
     const working = [...RECORDED.filter((each) => each !== QUERY), ...EXEMPT];
     await expectCalls(cluster, working, [QUERY, ...UNWANTED]);
-    const listsDenial = async (): Promise<void> => assert.match(await follow("denials"), /shop\/web +data\/db +8080/);
+    const listsDenial = async (): Promise<void> =>
+      assert.match(await followGuide("default-deny-denials"), /shop\/web +data\/db +8080/);
     await waitFor("the denial is listed", listsDenial, WAIT);
 
-    await follow("draft-repair");
+    await followGuide("default-deny-draft-repair");
     assert.deepEqual(readdirSync(join(WORK_DIR, "repairs")), ["data.yaml"]);
-    await follow("repair");
+    await followGuide("default-deny-repair");
     await expectCalls(cluster, [...working, QUERY], UNWANTED);
-    await follow("confirm");
+    await followGuide("default-deny-confirm");
     await session.refresh();
     await expectCalls(cluster, [...working, QUERY], UNWANTED);
     return { allowed: working.length + 1, denied: UNWANTED.length };

@@ -17,7 +17,15 @@ const JSON_OBJECT =
   '{"apiVersion":"example.com/v1","kind":"Sample","metadata":{"name":"NAME"},"spec":{"a":"}\\"\u2028"}}';
 const lineBreak = fc.constantFrom("\n", "\n", "\r\n", "\r", "\r\r\n", "\u0085", "\u2028", "\u2029");
 const field = fc.constantFrom("b: 1", "b: &x 1", "# c~", "# c~  c: 2", 'd: "x~    y"', "e: |~    x~    ---", "f: x~");
-const fields = fc.array(fc.tuple(field, lineBreak), { maxLength: 2 });
+const flowField = fc.constantFrom(
+  "g: {x:}",
+  "g: {x:, y: 1}",
+  "g: [fd00::]",
+  "g: {x: }",
+  'g: ["x:]", {"y":1}]',
+  "g: x:,y",
+);
+const fields = fc.array(fc.tuple(fc.oneof({ arbitrary: field, weight: 4 }, flowField), lineBreak), { maxLength: 2 });
 const yaml = fields.map((rows) => {
   const lines = rows.map(([text, end]) => `  ${text.replaceAll("~", end)}\n`);
   return `${HEAD}spec:\n  a: 0\n${lines.join("")}`;
@@ -33,6 +41,8 @@ const randomFile = fc.array(part, { minLength: 1, maxLength: 3 }).map((parts) =>
 const ORDINARY = [
   `${JSON_OBJECT}\n${JSON_OBJECT}${JSON_OBJECT}`,
   `\ufeff${HEAD}---\n\ufeff${HEAD}`,
+  `${HEAD}--- # c\n\ufeff${HEAD}---\n\ufeff\n${HEAD}`,
+  `${HEAD}spec: {a: "x:}", b: } # c:]\n`,
   `${HEAD}...\n---\n${HEAD}...\n`,
   `${HEAD}# Pasted\u2028\n`,
   `${HEAD}spec:\n  a: |\n    x`,

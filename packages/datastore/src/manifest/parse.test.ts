@@ -27,7 +27,7 @@ test("parseManifest() reads a mix of Calico and Kubernetes documents", () => {
   });
 });
 
-test("parseManifest() reads JSON, also after a byte order mark", () => {
+test("parseManifest() reads JSON, also after a space", () => {
   const json = JSON.stringify({ apiVersion: "v1", kind: "Namespace", metadata: { name: "shop" } });
   assert.deepEqual(parse(` ${json}`).resources, ["Namespace -/shop 1:1"]);
   assert.deepEqual(parse(json.slice(0, -1)).resources, []);

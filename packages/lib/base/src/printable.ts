@@ -1,5 +1,5 @@
-/** Matches control characters, line and paragraph separators, and bidirectional text controls. */
-const UNPRINTABLE = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
+/** Matches control characters, line and paragraph separators, bidirectional text controls, and the byte order mark. */
+const UNPRINTABLE = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}\uFEFF]/gu;
 
 /** Escapes control characters as `\uXXXX`, so that untrusted text is safe to print on one terminal or log line. */
 export function printable(text: string): string {

@@ -4,6 +4,7 @@
  * files on which the two disagree.
  */
 import { isDeepStrictEqual } from "node:util";
+import { CST, Lexer } from "yaml";
 import { parseJsonStream } from "./json-stream.ts";
 import { readYamlDocuments, withoutDocumentMarks, type YamlDocument } from "./read.ts";
 
@@ -41,7 +42,7 @@ const SUSPECT: readonly Cause[] = [
 /** Returns the reason why kubectl does not find the documents of `readYamlDocuments` in a manifest, if there is one. */
 export function findKubectlDifference(manifest: string): KubectlDifference | undefined {
   const text = withoutDocumentMarks(manifest);
-  const unsupported = locate(text, UNSUPPORTED);
+  const unsupported = locate(text, UNSUPPORTED) ?? findTrailingColon(text);
   if (unsupported !== undefined) return unsupported;
   const suspect = locate(text, SUSPECT);
   if (suspect === undefined || parseJsonStream(text) !== undefined) return undefined;
@@ -61,6 +62,22 @@ export function findHiddenLineBreak(text: string): KubectlDifference | undefined
   const suspect = locate(text, [HIDDEN_BREAK]);
   if (suspect === undefined) return undefined;
   return readsAs(text, readYamlDocuments(text.replace(LINE_BREAKS, "\n"), true)) ? undefined : suspect;
+}
+
+/** Finds a word such as `from:` in `{from:}`, which is a key in YAML 1.2, but keeps its colon in kubectl. */
+function findTrailingColon(text: string): KubectlDifference | undefined {
+  if (!/:[,\]}]/.test(text)) return undefined;
+  const problem = 'kubectl reads a ":" before ",", "]" or "}" as part of the word. Add a value, or quote the word';
+  let line = 1;
+  let recent: readonly string[] = [];
+  for (const token of new Lexer().lex(text)) {
+    const [marker, , colon] = recent.slice(-3);
+    if (marker === CST.SCALAR && colon === ":" && [",", "]", "}"].includes(token)) return { problem, line };
+    line += token.split("\n").length - 1;
+    // The lexer reports a missing value as a marker and an empty token.
+    recent = token === "" ? recent.slice(0, -1) : [...recent.slice(-3), token];
+  }
+  return undefined;
 }
 
 function locate(text: string, causes: readonly Cause[]): KubectlDifference | undefined {

@@ -45,7 +45,10 @@ export function readYamlDocuments(text: string, lastKeyWins = false): readonly Y
  * is the first line of its part.
  */
 export function withoutDocumentMarks(text: string): string {
-  return text.replace(/\uFEFF(?<=(?:^|\n)(?!---)[^\n]*\n---\r?\n\uFEFF)(?=#|apiVersion:|kind:)/g, "");
+  return text.replace(
+    /\uFEFF(?<=(?:^|\n)(?!---)[^\n]*\n---(?: +#[ -~]*)?\r?\n\uFEFF)(?=#|apiVersion:|kind:|\r?\n)/g,
+    "",
+  );
 }
 
 function readJsonStream(source: string): YamlDocument[] | undefined {
