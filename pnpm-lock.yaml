@@ -110,7 +110,7 @@ importers:
         version: link:../packages/datastore
       '@bulrush/fleet':
         specifier: workspace:*
-        version: link:../packages/lib/fleet
+        version: link:../packages/fleet
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../packages/lib/ip
@@ -128,13 +128,13 @@ importers:
         version: link:../packages/netlink
       '@bulrush/nftables':
         specifier: workspace:*
-        version: link:../packages/lib/nftables
+        version: link:../packages/nftables
       '@bulrush/proto':
         specifier: workspace:*
         version: link:../proto
       '@bulrush/server-runtime':
         specifier: workspace:*
-        version: link:../packages/lib/server-runtime
+        version: link:../packages/server-runtime
       '@bulrush/sync-client':
         specifier: workspace:*
         version: link:../packages/sync-client
@@ -143,7 +143,7 @@ importers:
         version: link:../packages/typha
       '@bulrush/verdict':
         specifier: workspace:*
-        version: link:../packages/lib/verdict
+        version: link:../packages/verdict
       '@kubernetes/client-node':
         specifier: 2.0.1
         version: 2.0.1(bare-buffer@3.7.3)(supports-color@7.2.0)
@@ -219,7 +219,7 @@ importers:
         version: link:../../lib/selector
       '@bulrush/verdict':
         specifier: workspace:*
-        version: link:../../lib/verdict
+        version: link:../../verdict
       ignore:
         specifier: 7.0.17
         version: 7.0.17
@@ -284,7 +284,7 @@ importers:
         version: link:../../calc
       '@bulrush/fleet':
         specifier: workspace:*
-        version: link:../../lib/fleet
+        version: link:../../fleet
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../../lib/ip
@@ -296,7 +296,7 @@ importers:
         version: link:../../../proto
       '@bulrush/verdict':
         specifier: workspace:*
-        version: link:../../lib/verdict
+        version: link:../../verdict
       chart.js:
         specifier: 4.6.4
         version: 4.6.4
@@ -357,7 +357,7 @@ importers:
         version: link:../../datastore
       '@bulrush/fleet':
         specifier: workspace:*
-        version: link:../../lib/fleet
+        version: link:../../fleet
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../../lib/ip
@@ -369,7 +369,7 @@ importers:
         version: link:../../lib/model
       '@bulrush/nftables':
         specifier: workspace:*
-        version: link:../../lib/nftables
+        version: link:../../nftables
       '@bulrush/proto':
         specifier: workspace:*
         version: link:../../../proto
@@ -381,7 +381,7 @@ importers:
         version: link:../../sync-client
       '@bulrush/verdict':
         specifier: workspace:*
-        version: link:../../lib/verdict
+        version: link:../../verdict
       '@kubernetes/client-node':
         specifier: 2.0.1
         version: 2.0.1(bare-buffer@3.7.3)(supports-color@7.2.0)
@@ -442,7 +442,7 @@ importers:
         version: link:../../datastore
       '@bulrush/fleet':
         specifier: workspace:*
-        version: link:../../lib/fleet
+        version: link:../../fleet
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../../lib/ip
@@ -463,13 +463,13 @@ importers:
         version: link:../../lib/selector
       '@bulrush/server-runtime':
         specifier: workspace:*
-        version: link:../../lib/server-runtime
+        version: link:../../server-runtime
       '@bulrush/sync-client':
         specifier: workspace:*
         version: link:../../sync-client
       '@bulrush/verdict':
         specifier: workspace:*
-        version: link:../../lib/verdict
+        version: link:../../verdict
       '@fastify/static':
         specifier: 11.0.0
         version: 11.0.0
@@ -548,7 +548,7 @@ importers:
         version: link:../netlink
       '@bulrush/nftables':
         specifier: workspace:*
-        version: link:../lib/nftables
+        version: link:../nftables
       '@bulrush/proto':
         specifier: workspace:*
         version: link:../../proto
@@ -563,7 +563,7 @@ importers:
         version: link:../sync-client
       '@bulrush/verdict':
         specifier: workspace:*
-        version: link:../lib/verdict
+        version: link:../verdict
       '@scure/base':
         specifier: 2.4.0
         version: 2.4.0
@@ -625,13 +625,13 @@ importers:
         version: link:../netlink
       '@bulrush/nftables':
         specifier: workspace:*
-        version: link:../lib/nftables
+        version: link:../nftables
       '@bulrush/proto':
         specifier: workspace:*
         version: link:../../proto
       '@bulrush/verdict':
         specifier: workspace:*
-        version: link:../lib/verdict
+        version: link:../verdict
       dns-packet:
         specifier: 5.6.1
         version: 5.6.1
@@ -683,6 +683,18 @@ importers:
         specifier: workspace:*
         version: link:../lib/testkit
 
+  packages/fleet:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../lib/base
+      '@bulrush/model':
+        specifier: workspace:*
+        version: link:../lib/model
+      '@bulrush/proto':
+        specifier: workspace:*
+        version: link:../../proto
+
   packages/lib/base:
     dependencies:
       '@noble/hashes':
@@ -725,18 +737,6 @@ importers:
       '@bulrush/testkit':
         specifier: workspace:*
         version: link:../testkit
-
-  packages/lib/fleet:
-    dependencies:
-      '@bulrush/base':
-        specifier: workspace:*
-        version: link:../base
-      '@bulrush/model':
-        specifier: workspace:*
-        version: link:../model
-      '@bulrush/proto':
-        specifier: workspace:*
-        version: link:../../../proto
 
   packages/lib/ip: {}
 
@@ -799,22 +799,6 @@ importers:
         specifier: workspace:*
         version: link:../testkit
 
-  packages/lib/nftables:
-    dependencies:
-      '@bulrush/base':
-        specifier: workspace:*
-        version: link:../base
-      '@bulrush/ip':
-        specifier: workspace:*
-        version: link:../ip
-      '@bulrush/netlink':
-        specifier: workspace:*
-        version: link:../../netlink
-    devDependencies:
-      '@bulrush/testkit':
-        specifier: workspace:*
-        version: link:../testkit
-
   packages/lib/runtime:
     dependencies:
       '@bulrush/base':
@@ -849,32 +833,70 @@ importers:
         specifier: 8.0.0
         version: 8.0.0
 
-  packages/lib/server-runtime:
+  packages/lib/testkit:
     dependencies:
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base
+
+  packages/netlink:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../lib/base
+      '@bulrush/ip':
+        specifier: workspace:*
+        version: link:../lib/ip
+      koffi:
+        specifier: 3.3.4
+        version: 3.3.4
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../lib/testkit
+
+  packages/nftables:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../lib/base
+      '@bulrush/ip':
+        specifier: workspace:*
+        version: link:../lib/ip
+      '@bulrush/netlink':
+        specifier: workspace:*
+        version: link:../netlink
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../lib/testkit
+
+  packages/server-runtime:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../lib/base
       '@bulrush/config':
         specifier: workspace:*
-        version: link:../config
+        version: link:../lib/config
       '@bulrush/convert':
         specifier: workspace:*
-        version: link:../convert
+        version: link:../lib/convert
       '@bulrush/datastore':
         specifier: workspace:*
-        version: link:../../datastore
+        version: link:../datastore
       '@bulrush/kube':
         specifier: workspace:*
-        version: link:../kube
+        version: link:../lib/kube
       '@bulrush/model':
         specifier: workspace:*
-        version: link:../model
+        version: link:../lib/model
       '@bulrush/proto':
         specifier: workspace:*
-        version: link:../../../proto
+        version: link:../../proto
       '@bulrush/runtime':
         specifier: workspace:*
-        version: link:../runtime
+        version: link:../lib/runtime
       '@kubernetes/client-node':
         specifier: 2.0.1
         version: 2.0.1(bare-buffer@3.7.3)(supports-color@7.2.0)
@@ -890,56 +912,6 @@ importers:
       workerpool:
         specifier: 10.0.3
         version: 10.0.3
-    devDependencies:
-      '@bulrush/testkit':
-        specifier: workspace:*
-        version: link:../testkit
-
-  packages/lib/testkit:
-    dependencies:
-      '@bulrush/base':
-        specifier: workspace:*
-        version: link:../base
-
-  packages/lib/verdict:
-    dependencies:
-      '@bulrush/base':
-        specifier: workspace:*
-        version: link:../base
-      '@bulrush/calc':
-        specifier: workspace:*
-        version: link:../../calc
-      '@bulrush/config':
-        specifier: workspace:*
-        version: link:../config
-      '@bulrush/ip':
-        specifier: workspace:*
-        version: link:../ip
-      '@bulrush/model':
-        specifier: workspace:*
-        version: link:../model
-      '@bulrush/proto':
-        specifier: workspace:*
-        version: link:../../../proto
-      '@bulrush/selector':
-        specifier: workspace:*
-        version: link:../selector
-    devDependencies:
-      '@bulrush/testkit':
-        specifier: workspace:*
-        version: link:../testkit
-
-  packages/netlink:
-    dependencies:
-      '@bulrush/base':
-        specifier: workspace:*
-        version: link:../lib/base
-      '@bulrush/ip':
-        specifier: workspace:*
-        version: link:../lib/ip
-      koffi:
-        specifier: 3.3.4
-        version: 3.3.4
     devDependencies:
       '@bulrush/testkit':
         specifier: workspace:*
@@ -992,7 +964,7 @@ importers:
         version: link:../datastore
       '@bulrush/fleet':
         specifier: workspace:*
-        version: link:../lib/fleet
+        version: link:../fleet
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../lib/ip
@@ -1013,7 +985,7 @@ importers:
         version: link:../lib/selector
       '@bulrush/server-runtime':
         specifier: workspace:*
-        version: link:../lib/server-runtime
+        version: link:../server-runtime
       '@fastify/swagger':
         specifier: 9.9.5
         version: 9.9.5(supports-color@7.2.0)
@@ -1045,6 +1017,34 @@ importers:
       '@types/ws':
         specifier: 8.18.2
         version: 8.18.2
+
+  packages/verdict:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../lib/base
+      '@bulrush/calc':
+        specifier: workspace:*
+        version: link:../calc
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../lib/config
+      '@bulrush/ip':
+        specifier: workspace:*
+        version: link:../lib/ip
+      '@bulrush/model':
+        specifier: workspace:*
+        version: link:../lib/model
+      '@bulrush/proto':
+        specifier: workspace:*
+        version: link:../../proto
+      '@bulrush/selector':
+        specifier: workspace:*
+        version: link:../lib/selector
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../lib/testkit
 
   proto:
     dependencies:

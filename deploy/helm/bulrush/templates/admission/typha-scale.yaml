@@ -1,4 +1,4 @@
-{{- /* With no replica left, nothing would scale Typha up again. packages/lib/fleet/src/limits/replica-count.ts has the same upper bound. */ -}}
+{{- /* With no replica left, nothing would scale Typha up again. packages/fleet/src/limits/replica-count.ts has the same upper bound. */ -}}
 {{- if .Values.admissionPolicies.enabled }}
 {{ include "bulrush.admission.policy" (list . "bulrush-typha-scale") }}
 spec:

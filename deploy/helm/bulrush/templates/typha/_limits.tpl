@@ -1,7 +1,7 @@
 {{/*
 The limit settings as YAML: "data" for the ConfigMap, the values "before" and in "effect" afterward, and the names whose tuning by
 "bulrushctl limits set" is "kept" or "replaced". "isChanged" is true if this upgrade changes a value.
-packages/lib/fleet/src/limits/limit-settings.ts describes the keys.
+packages/fleet/src/limits/limit-settings.ts describes the keys.
 */}}
 {{- define "bulrush.typha.limits" -}}
 {{- $values := .Values.typha.connectionLimit | default dict }}
