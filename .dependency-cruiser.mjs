@@ -84,6 +84,11 @@ const rules = [
   // This includes test code, so that the core builds and passes its tests without the folder.
   { name: "add-on-in-core", from: { path: "^(packages/(?!addons/)|proto/)" }, to: { path: "^packages/addons/" } },
   {
+    name: "library-imports-outside-lib",
+    from: { path: "^packages/lib/", pathNot: TEST_CODE },
+    to: { path: WORKSPACE, pathNot: "^packages/lib/" },
+  },
+  {
     name: "package-without-layer",
     from: {},
     to: { path: "^packages/", pathNot: [...LAYERS.flat().map(packagePath), ...TEST_CODE] },
