@@ -8,6 +8,9 @@ export const DEFAULT_MAX_FILE_BYTES: number = 16 * 1024 * 1024;
 /** Manifest files in one directory tree. Exceeding it is reported as a problem, and writers create no further file. */
 export const DEFAULT_MAX_FILES = 20_000;
 
+/** What the decoder makes of an invalid byte. */
+const REPLACEMENT_CHARACTER = "\uFFFD";
+
 /** Parses the text of a manifest file. Must not throw. */
 export type ManifestParser = (text: string, file: string) => ParsedManifest;
 
@@ -16,7 +19,20 @@ function parseManifestBytes(bytes: Uint8Array, file: string, parse: ManifestPars
   const text = decodeText(bytes);
   // A corrupt or encrypted file must fail as a whole, even if parts of it parse. kubectl rejects NUL too.
   const isBinary = text.includes("\0") && !isUtf8(bytes);
-  return isBinary ? failedManifest(file, "Not UTF-8 text") : parse(text, file);
+  if (isBinary) return failedManifest(file, "Not UTF-8 text");
+  const parsed = parse(text, file);
+  if (!text.includes(REPLACEMENT_CHARACTER) || isUtf8(bytes)) return parsed;
+  // A damaged value would change a policy: `role != 'invit\uFFFD'` matches everyone.
+  const damaged = parsed.resources.find(({ resource }) =>
+    JSON.stringify(specOf(resource)).includes(REPLACEMENT_CHARACTER),
+  );
+  if (damaged === undefined) return parsed;
+  const message = "Not UTF-8 text: the spec of this object has an invalid byte. Save the file as UTF-8";
+  return { resources: [], problems: [{ severity: "error", message, source: damaged.source }] };
+}
+
+function specOf(resource: object): unknown {
+  return ("spec" in resource && resource.spec) || {};
 }
 
 /** Returns a parse result with no resources and one file-level error. */

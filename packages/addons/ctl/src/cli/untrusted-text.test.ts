@@ -207,5 +207,6 @@ for (const [format, read] of Object.entries({ json: JSON.parse, yaml: readYamlDo
   for (const [name, args] of Object.entries(STRUCTURED))
     test(`${name} keeps its values in ${format}`, async (t) => {
       const { out } = await run(t, [...args, "-o", format]);
+      assert.doesNotMatch(out.replaceAll("\n", ""), /[\p{Cc}\p{Bidi_Control}]/u);
       assert.ok(JSON.stringify(read(out)).includes(`:${JSON.stringify(TEXT)}`), out);
     });

@@ -140,7 +140,8 @@ async function* readParts(path: string, io: CommandIo, onLoss: (message: string)
   let document = "";
   let cutLines = 0;
   for await (const { number, text: line } of readLines(path, io)) {
-    const text = line.trimEnd();
+    // Only nested braces are indented. Other space is what joining two files leaves, such as a byte order mark.
+    const text = /^[ \t]/.test(line) ? line.trimEnd() : line.trim();
     // The export can be cut off after its first character.
     if (document === "{" && text.startsWith("{")) {
       document = "";

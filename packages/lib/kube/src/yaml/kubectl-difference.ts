@@ -29,7 +29,7 @@ const HIDDEN_BREAK: Cause = [
 const UNSUPPORTED: readonly Cause[] = [
   [/(?<![^\n])---(?:(?!\n)[\s\u0085])*[^\s\u0085#]/, 'kubectl rejects text after "---". Move it to the next line'],
   [/(?<![^\n])%(?:YAML|TAG)[ \t]/, "kubectl rejects YAML directives. Remove the line"],
-  [/(?<=\n)\uFEFF/, "kubectl reads the byte order mark (U+FEFF) on this line as text. Remove it"],
+  [/(?<=\n)\uFEFF/, "kubectl may read the byte order mark (U+FEFF) on this line as text. Remove it"],
 ];
 
 /** Syntax that is harmless in some places, such as a line break at the end of a comment. */

@@ -57,7 +57,7 @@ const nonStringTag: ScalarTag = {
 };
 
 /** Characters that JSON leaves unescaped, but that kubectl rejects or reads as line breaks. */
-const NEEDS_ESCAPE = /[\u007f-\u009f\u2028\u2029\ufeff\ufffe\uffff]/g;
+const NEEDS_ESCAPE = /[\u007f-\u009f\u2028\u2029\ufeff\ufffe\uffff\p{Bidi_Control}]/gu;
 
 const portableStringTag: ScalarTag = {
   ...stringTag,
