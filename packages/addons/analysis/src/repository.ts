@@ -17,5 +17,6 @@ export type { Deployment } from "./repository/deployments.ts";
 export { DECLARATION_FILE, type Declaration, type Root } from "./repository/declaration.ts";
 export { withRenamedWorkloads } from "./repository/renames.ts";
 export { asWorkloadProblem, isPodOfWorkload, readWorkload } from "./repository/workloads.ts";
-export { buildKustomization, KUSTOMIZATION_NAMES, kustomizationIn } from "./repository/kustomize.ts";
+export { buildKustomization } from "./repository/kustomize-build.ts";
+export { KUSTOMIZATION_NAMES, kustomizationIn } from "./repository/kustomize.ts";
 export { withClusterDns } from "./repository/cluster-dns.ts";

@@ -25,10 +25,15 @@ export function sourceAddresses({ state }: Explainer, { addresses, node }: Conne
 
 /** Returns the addresses of all Nodes in canonical form. */
 export function addressesOfAllNodes({ state }: Explainer): ReadonlySet<string> {
-  const nets = state.hostMetadata
-    .values()
-    .flatMap((node) => [node.ipv4_addr, node.ipv6_addr, ...(node.other_addrs ?? [])]);
-  return new Set([...nets].flatMap((net) => canonicalAddress(net.split("/")[0] ?? "") ?? []));
+  const addresses = new Set<string>();
+  for (const node of state.hostMetadata.values()) {
+    for (const net of [node.ipv4_addr, node.ipv6_addr, ...(node.other_addrs ?? [])]) {
+      const [text = ""] = net.split("/");
+      const address = canonicalAddress(text);
+      if (address !== undefined) addresses.add(address);
+    }
+  }
+  return addresses;
 }
 
 /** Returns the classes of endpoints, followed by the classes of `hostNetworkPods`. */
@@ -38,48 +43,72 @@ export function classifyMembers(
   external: readonly ExternalClass[],
   hostNetworkPods: readonly PodResource[],
 ): readonly (readonly ConnectivityMember[])[] {
-  const nodeKeyOf = ({ hosts, resolved }: AnalyzedEndpoint): unknown => {
-    const node = resolved.workload?.id.hostname ?? "";
-    return hosts.length > 0 ? node : dropSettingsKey(explainer.settingsOf(node));
-  };
-  const classes = classifyEndpoints([explainer], memberships, nodeKeyOf).map((members) =>
-    members.map(([only]): ConnectivityMember => {
-      const endpoint = must(only, "endpoint");
-      const id = endpoint.resolved.workload?.id;
-      return id === undefined
-        ? { ...endpoint, node: endpoint.resolved.host?.name }
-        : { ...endpoint, pod: { name: id.workload, owner: explainer.ownerOf(id) } };
-    }),
+  const endpointClasses = classifyEndpoints([explainer], memberships, (endpoint) => nodeKeyOf(explainer, endpoint));
+  // Each member has one version for each state, and there is only one state.
+  const memberClasses = endpointClasses.map((members) =>
+    members.map(([endpoint]) => endpointMember(explainer, must(endpoint, "endpoint"))),
   );
-  const pods = hostNetworkPods.map(({ metadata, spec, status }): ConnectivityMember => {
-    const name = `${metadata.namespace ?? "default"}/${metadata.name}`;
-    const node = spec?.nodeName ?? "";
-    const hosts = hostChains(explainer.state, node, true);
-    const known = (status?.podIPs?.map(({ ip }) => ip) ?? [status?.podIP]).flatMap(
-      (ip) => parseAddress(ip ?? "") ?? [],
-    );
-    // The first class is that of the IPv4 addresses that no rule lists.
-    const addresses = known.length > 0 ? known : [must(external[0], "external class").address];
-    const host = hosts.length === 0 ? undefined : { name: node };
-    return {
-      id: name,
-      node: host?.name ?? explainer.nodeOf(node)?.metadata.name,
-      end: host === undefined ? { address: formatAddress(must(addresses[0], "address")) } : { host: node },
-      resolved: { workload: undefined, host, address: undefined },
-      addresses,
-      hosts,
-      pod: { name, owner: podOwner(name, metadata.generateName, new Map(Object.entries(metadata.labels ?? {}))) },
-    };
+  const pods = hostNetworkPods.map((pod) => hostNetworkMember(explainer, external, pod));
+  return [...memberClasses, ...classifyHostNetworkPods(explainer, memberships, pods)];
+}
+
+/** Returns what an endpoint's node contributes to its verdicts. A node with host endpoints is like no other. */
+function nodeKeyOf(explainer: Explainer, { hosts, resolved }: AnalyzedEndpoint): unknown {
+  const node = resolved.workload?.id.hostname ?? "";
+  return hosts.length > 0 ? node : dropSettingsKey(explainer.settingsOf(node));
+}
+
+function endpointMember(explainer: Explainer, endpoint: AnalyzedEndpoint): ConnectivityMember {
+  const { workload, host } = endpoint.resolved;
+  if (workload === undefined) return { ...endpoint, node: host?.name };
+  return { ...endpoint, pod: { name: workload.id.workload, owner: explainer.ownerOf(workload.id) } };
+}
+
+/** A pod in the host network is its node's host endpoint if the node has one, and otherwise only an address. */
+function hostNetworkMember(
+  explainer: Explainer,
+  external: readonly ExternalClass[],
+  pod: PodResource,
+): ConnectivityMember {
+  const { metadata, spec } = pod;
+  const name = `${metadata.namespace ?? "default"}/${metadata.name}`;
+  const labels = new Map(Object.entries(metadata.labels ?? {}));
+  const node = spec?.nodeName ?? "";
+  const hosts = hostChains(explainer.state, node, true);
+  const host = hosts.length === 0 ? undefined : { name: node };
+  const addresses = addressesOfPod(pod, external);
+  return {
+    id: name,
+    node: host?.name ?? explainer.nodeOf(node)?.metadata.name,
+    end: host === undefined ? { address: formatAddress(must(addresses[0], "address")) } : { host: node },
+    resolved: { workload: undefined, host, address: undefined },
+    addresses,
+    hosts,
+    pod: { name, owner: podOwner(name, metadata.generateName, labels) },
+  };
+}
+
+/** A pod that has no address yet gets one of the first class: the IPv4 addresses that no rule lists. */
+function addressesOfPod({ status }: PodResource, external: readonly ExternalClass[]): Address[] {
+  const texts = status?.podIPs?.map(({ ip }) => ip) ?? [status?.podIP];
+  const known = texts.flatMap((text) => parseAddress(text ?? "") ?? []);
+  return known.length > 0 ? known : [must(external[0], "external class").address];
+}
+
+/** Groups the pods that no rule can tell apart: by what their addresses match, their host endpoint and their node's settings. */
+function classifyHostNetworkPods(
+  explainer: Explainer,
+  memberships: AddressMemberships,
+  pods: readonly ConnectivityMember[],
+): ConnectivityMember[][] {
+  const nodeAddresses = addressesOfAllNodes(explainer);
+  const classes = Map.groupBy(pods, (member) => {
+    const addressKeys = sourceAddresses(explainer, member).map((address) => {
+      const isNode = nodeAddresses.has(formatAddress(address));
+      return [memberships.keyOf(address), isNode];
+    });
+    const settingsKey = member.node && dropSettingsKey(explainer.settingsOf(member.node));
+    return JSON.stringify([addressKeys, member.resolved.host, settingsKey]);
   });
-  const nodes = addressesOfAllNodes(explainer);
-  const keyOf = (member: ConnectivityMember): string =>
-    JSON.stringify([
-      sourceAddresses(explainer, member).map((address) => [
-        memberships.keyOf(address),
-        nodes.has(formatAddress(address)),
-      ]),
-      member.resolved.host,
-      member.node && dropSettingsKey(explainer.settingsOf(member.node)),
-    ]);
-  return [...classes, ...Map.groupBy(pods, keyOf).values()];
+  return [...classes.values()];
 }

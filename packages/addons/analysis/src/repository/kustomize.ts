@@ -1,19 +1,13 @@
-/** Finds what a kustomization includes, and builds it with the installed tool. */
+/** Finds what a kustomization includes. */
 import { basename, dirname, isAbsolute, join, relative, resolve } from "node:path";
 import { getOrInsert } from "@bulrush/base";
 import { isObject, type JsonObject } from "@bulrush/model";
+import { isInline, mapPaths, PLUGIN_FIELD, REMOTE } from "./kustomize-paths.ts";
 import { objectAt, stringAt } from "./object-at.ts";
-import { type Environment, OFFLINE, type ProgramOutcome, run, withFiles } from "./run.ts";
 import { realPath, type Tree } from "./tree.ts";
 
 /** The names that Kustomize accepts for its file. */
 export const KUSTOMIZATION_NAMES: readonly string[] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
-
-/** The fields of a kustomization or of a built-in plugin that hold paths, or objects with such fields. */
-const PATH_FIELD =
-  /^(?:resources|bases|components|crds|configurations|generators|transformers|validators|openapi|replacements|patches(?:StrategicMerge|Json6902)?|(?:configMap|secret)Generator|paths?|files|envs?|targetFilePath)$/iu;
-const PLUGIN_FIELD = /^(?:generators|transformers|validators)$/iu;
-const REMOTE = /^(?:[\w+]+:(?::|\/\/)|[\w.-]+@[\w.-]+[:/]|github\.com[:/])\S*$/i;
 
 /** One kustomization file. All paths are absolute. */
 export interface KustomizeLayer {
@@ -41,71 +35,59 @@ export function kustomizationIn(directory: string, tree: Pick<Tree, "realPath"> 
     .find((file) => tree.realPath(file));
 }
 
-/** Returns whether an entry is a patch or a plugin configuration instead of a path. */
-function isInline(entry: string): boolean {
-  const resemblesYaml = /\n|^\s*\{|: /.test(entry);
-  const mayLeaveDirectory = /^\/|(?:^|\/)\.\.\//.test(entry);
-  return resemblesYaml && !mayLeaveDirectory;
-}
-
-/** Returns a copy of a kustomization in which `replace` has replaced or removed every path and inline entry. */
-function mapPaths(value: unknown, replace: (path: string, field: string) => string | undefined, field = ""): unknown {
-  if (typeof value === "string") {
-    // An entry of a generator's `files` may have the form "key=path".
-    const key = /^files$/iu.test(field) ? value.slice(0, value.indexOf("=") + 1) : "";
-    const path = replace(value.slice(key.length), field);
-    return path === undefined ? undefined : key + path;
-  }
-  if (Array.isArray(value)) return value.map((item) => mapPaths(item, replace, field)).filter((it) => it !== undefined);
-  if (!isObject(value)) return value;
-  return Object.fromEntries(
-    Object.entries(value).map(([name, it]) => [name, PATH_FIELD.test(name) ? mapPaths(it, replace, name) : it]),
-  );
+/** What the entries of one kustomization refer to, while it is read. */
+interface References {
+  readonly files: string[];
+  readonly bases: string[];
+  readonly omitted: unknown[];
+  readonly errors: string[];
 }
 
 function readLayer(tree: Tree, file: string): KustomizeLayer {
-  const base = dirname(file);
-  const [written] = tree.resolve(file, base) ? tree.documents(tree.text(file)) : [];
+  const directory = dirname(file);
+  const isInRepository = tree.resolve(file, directory);
+  const [written] = isInRepository ? tree.documents(tree.text(file)) : [];
   const { helmCharts, helmGlobals: _, ...own } = written ?? {};
-  const files: string[] = [];
-  const bases: string[] = [];
-  const errors: string[] = [];
-  const omitted: unknown[] = [helmCharts ?? []].flat();
-  if (written === undefined) errors.push(`${tree.name(file)} is empty, malformed or outside the repository`);
-  const valuesFiles = omitted.flatMap((chart) => valuesFilesOf(tree, chart, base));
-
-  /** Records what an entry refers to. Returns the entry for the rewritten kustomization, or undefined to omit it. */
-  const visit = (entry: string, field: string): string | undefined => {
-    if (REMOTE.test(entry)) {
-      omitted.push(entry);
-      return undefined;
-    }
-    const isPath = !isInline(entry);
-    const absolute = resolve(base, entry);
-    const real = isPath && !isAbsolute(entry) ? tree.resolve(absolute, base) : undefined;
-    const isDirectory = real !== undefined && tree.isDirectory(real);
-    const kustomization = isDirectory ? kustomizationIn(real, tree) : undefined;
-    if (kustomization !== undefined) {
-      bases.push(kustomization);
-      return relative(base, dirname(kustomization));
-    }
-    if (real !== undefined && !isDirectory) files.push(absolute);
-    else if (isPath) errors.push(`${tree.name(file)} names ${entry}, which is missing or outside the repository`);
-
-    if (PLUGIN_FIELD.test(field) && !isDirectory) {
-      const plugins = tree.documents(real ? tree.text(real) : entry);
-      if (/^generators$/iu.test(field) && plugins.some(isExternalGenerator)) {
-        omitted.push(plugins);
-        return undefined;
-      }
-      for (const plugin of plugins) mapPaths(plugin, (path) => visit(path, ""));
-    }
-    return isPath ? relative(base, absolute) : entry;
-  };
+  const charts = [helmCharts ?? []].flat();
+  const found: References = { files: [], bases: [], omitted: [...charts], errors: [] };
+  if (written === undefined) found.errors.push(`${tree.name(file)} is empty, malformed or outside the repository`);
+  const valuesFiles = charts.flatMap((chart) => valuesFilesOf(tree, chart, directory));
   // A kustomization that had only charts must not become empty.
   const withoutCharts = helmCharts === undefined ? own : { resources: [], ...own };
-  const fields = mapPaths(withoutCharts, visit) as JsonObject;
-  return { file, fields, files, bases, omitted, valuesFiles, errors };
+  const fields = mapPaths(withoutCharts, (entry, field) => followEntry(tree, file, entry, field, found)) as JsonObject;
+  return { file, fields, valuesFiles, ...found };
+}
+
+/** Records what an entry refers to. Returns the entry for the rewritten kustomization, or undefined to omit it. */
+function followEntry(tree: Tree, file: string, entry: string, field: string, found: References): string | undefined {
+  if (REMOTE.test(entry)) {
+    found.omitted.push(entry);
+    return undefined;
+  }
+  const directory = dirname(file);
+  const isPath = !isInline(entry);
+  const absolute = resolve(directory, entry);
+  const real = isPath && !isAbsolute(entry) ? tree.resolve(absolute, directory) : undefined;
+  const isDirectory = real !== undefined && tree.isDirectory(real);
+
+  const base = isDirectory ? kustomizationIn(real, tree) : undefined;
+  if (base !== undefined) {
+    found.bases.push(base);
+    return relative(directory, dirname(base));
+  }
+  if (real !== undefined && !isDirectory) found.files.push(absolute);
+  else if (isPath) found.errors.push(`${tree.name(file)} names ${entry}, which is missing or outside the repository`);
+
+  if (PLUGIN_FIELD.test(field) && !isDirectory) {
+    const plugins = tree.documents(real ? tree.text(real) : entry);
+    if (/^generators$/iu.test(field) && plugins.some(isExternalGenerator)) {
+      found.omitted.push(plugins);
+      return undefined;
+    }
+    // A plugin's configuration names further files.
+    for (const plugin of plugins) mapPaths(plugin, (path) => followEntry(tree, file, path, "", found));
+  }
+  return isPath ? relative(directory, absolute) : entry;
 }
 
 /** Returns the readable values files of one entry of `helmCharts`. */
@@ -117,10 +99,6 @@ function valuesFilesOf(tree: Tree, chart: unknown, base: string): readonly strin
 
 function isExternalGenerator({ apiVersion, kind }: JsonObject): boolean {
   return apiVersion !== "builtin" || String(kind).startsWith("Helm");
-}
-
-function hasPlugins({ fields }: KustomizeLayer): boolean {
-  return Object.entries(fields).some(([name, value]) => PLUGIN_FIELD.test(name) && [value ?? []].flat().length > 0);
 }
 
 /** Returns a kustomization, followed by those that it includes directly or indirectly. */
@@ -150,45 +128,13 @@ export function patchesOf(tree: Tree, { file, fields }: KustomizeLayer): readonl
   return entries.filter(isObject).flatMap(({ path, ...entry }) => {
     const patch = typeof path === "string" ? tree.text(resolve(dirname(file), path)) : String(entry["patch"]);
     if (entry["target"]) return { ...entry, patch };
-    return tree.documents(patch).map((it) => ({
-      patch: JSON.stringify(it),
-      target: {
-        kind: it["kind"],
-        name: stringAt(it, "metadata", "name"),
-        namespace: stringAt(it, "metadata", "namespace"),
-      },
-    }));
+    return tree.documents(patch).map(withOwnTarget);
   });
 }
 
-/**
- * Builds the first layer without what is omitted. Kustomize gets a copy of the files that the layers name, so it reads
- * nothing else, and no other file can change the result. Returns undefined if it is not installed.
- */
-export function buildLayers(tree: Tree, layers: readonly KustomizeLayer[]): Promise<ProgramOutcome | undefined> {
-  const [error] = layers.flatMap(({ errors }) => errors);
-  if (error !== undefined) return Promise.resolve({ error });
-  const copy = new Map<string, string | { text: string }>(layers.flatMap(({ files }) => files.map((it) => [it, it])));
-  for (const layer of layers) {
-    const patches = isPartial(layers) && { patchesStrategicMerge: undefined, patches: patchesOf(tree, layer) };
-    copy.set(layer.file, { text: JSON.stringify({ ...layer.fields, ...patches }) });
-  }
-  // Flux lets a kustomization name a file in another directory, so the load restriction is lifted. It stays if there
-  // are plugins, because the paths in their configuration were not rewritten to stay within the copy.
-  const flags = layers.some(hasPlugins) ? [] : ["--load-restrictor=LoadRestrictionsNone"];
-  const directory = dirname(layers[0]?.file ?? "");
-  const env = tree.options.env ?? process.env;
-  return withFiles(copy, (root) => buildKustomization(join(root, directory), env, flags));
-}
-
-/** Builds an absolute directory. Returns undefined if neither `kustomize` nor `kubectl` is on the PATH of `env`. */
-export async function buildKustomization(
-  directory: string,
-  env: Environment,
-  flags: readonly string[] = [],
-): Promise<ProgramOutcome | undefined> {
-  const result =
-    (await run(["kustomize", "build", directory, ...flags], "/", env, OFFLINE)) ??
-    (await run(["kubectl", "kustomize", directory, ...flags], "/", env, OFFLINE));
-  return result && "error" in result ? { error: `Kustomize failed: ${result.error}` } : result;
+/** A strategic merge patch names the object that it changes. */
+function withOwnTarget(patch: JsonObject): JsonObject {
+  const name = stringAt(patch, "metadata", "name");
+  const namespace = stringAt(patch, "metadata", "namespace");
+  return { patch: JSON.stringify(patch), target: { kind: patch["kind"], name, namespace } };
 }

@@ -13,20 +13,29 @@ const LABELED_KINDS: readonly string[] = ["Namespace", "Service", "ServiceAccoun
 
 /** Returns whether the units, which must be all of a repository, differ only in labels that nothing reads. */
 export function differsOnlyInUnreadLabels(units: readonly Unit[], differs: Differs): boolean {
-  const resources = units.flatMap(({ before, after }) => [...before, ...after]).map(({ resource }) => resource);
+  const mayBeRead = labelReaders(units);
+  const withReadLabels = (entries: readonly RepositoryResource[]): RepositoryResource[] =>
+    entries.map((entry) => keepLabels(entry, mayBeRead));
+  const changed = units.filter(({ isChanged }) => isChanged);
+  return changed.every(({ before, after }) => !differs(withReadLabels(before), withReadLabels(after)));
+}
+
+/** Returns a function that tells whether anything may read a label. Any mention of its name in a spec counts. */
+function labelReaders(units: readonly Unit[]): (label: string) => boolean {
+  const entries = units.flatMap(({ before, after }) => [...before, ...after]);
+  const withSelectors = entries.filter(({ resource }) => resource.kind !== "Pod");
   // The annotations of an unconfirmed policy hold its previous spec.
-  const selectors = resources
-    .filter(({ kind }) => kind !== "Pod")
-    .map(({ spec, metadata }) => JSON.stringify([spec, metadata.annotations]));
-  const known = new Map<string, boolean>();
-  const mayBeRead = (label: string): boolean =>
-    getOrInsert(known, label, () => BUILT_IN_LABEL.test(label) || selectors.some((text) => text.includes(label)));
-  const withReadLabels = (entry: RepositoryResource): RepositoryResource => {
-    const { resource, workload } = entry;
-    if (workload === undefined && !LABELED_KINDS.includes(resource.kind)) return entry;
-    const labels = Object.entries(resource.metadata.labels ?? {}).filter(([label]) => mayBeRead(label));
-    const metadata = { ...resource.metadata, labels: Object.fromEntries(labels) };
-    return { ...entry, resource: { ...resource, metadata } };
-  };
-  return !units.some((it) => it.isChanged && differs(it.before.map(withReadLabels), it.after.map(withReadLabels)));
+  const texts = withSelectors.map(({ resource }) => JSON.stringify([resource.spec, resource.metadata.annotations]));
+  const isMentioned = (label: string): boolean => texts.some((text) => text.includes(label));
+  const answers = new Map<string, boolean>();
+  return (label) => getOrInsert(answers, label, () => BUILT_IN_LABEL.test(label) || isMentioned(label));
+}
+
+/** Removes the other labels from a workload's pod, or from an object of the {@link LABELED_KINDS}. */
+function keepLabels(entry: RepositoryResource, isKept: (label: string) => boolean): RepositoryResource {
+  const { resource, workload } = entry;
+  if (workload === undefined && !LABELED_KINDS.includes(resource.kind)) return entry;
+  const labels = Object.entries(resource.metadata.labels ?? {}).filter(([label]) => isKept(label));
+  const metadata = { ...resource.metadata, labels: Object.fromEntries(labels) };
+  return { ...entry, resource: { ...resource, metadata } };
 }
