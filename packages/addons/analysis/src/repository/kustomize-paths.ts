@@ -4,9 +4,9 @@ import { isObject } from "@bulrush/model";
 /** The fields of a kustomization or of a built-in plugin that hold paths, or objects with such fields. */
 const PATH_FIELD =
   /^(?:resources|bases|components|crds|configurations|generators|transformers|validators|openapi|replacements|patches(?:StrategicMerge|Json6902)?|(?:configMap|secret)Generator|paths?|files|envs?|targetFilePath)$/iu;
-export const PLUGIN_FIELD = /^(?:generators|transformers|validators)$/iu;
+export const PLUGIN_FIELD: RegExp = /^(?:generators|transformers|validators)$/iu;
 /** Matches a URL, or a Git repository in one of the short forms. */
-export const REMOTE = /^(?:[\w+]+:(?::|\/\/)|[\w.-]+@[\w.-]+[:/]|github\.com[:/])\S*$/i;
+export const REMOTE: RegExp = /^(?:[\w+]+:(?::|\/\/)|[\w.-]+@[\w.-]+[:/]|github\.com[:/])\S*$/i;
 
 /** Returns the replacement of a path or inline entry, or undefined to remove it. */
 type Replace = (entry: string, field: string) => string | undefined;
