@@ -1,5 +1,5 @@
 /**
- * Runs one suite with Node's test runner. Usage: test.ts [--suite unit|e2e|all|vm|boot] [--long] [--concurrency N]
+ * Runs one suite with Node's test runner. Usage: test.ts [--suite unit|gate|e2e|all|vm|boot] [--long] [--concurrency N]
  * [--verbose] [--shard INDEX/COUNT] [--except PATTERN] [--changed [--base COMMIT]] [PATTERN...]
  *
  * Test files are found below the working directory. A pattern selects the files whose path contains it, and
@@ -15,11 +15,10 @@ import { parseArgs } from "node:util";
 import { report } from "./test-reporter.ts";
 import { affectedTests, changedFiles, defaultBase, packageOf } from "./test-selection.ts";
 
-/** The tests of `e2e` that need no server, browser or other download, and the one smoke test. */
-const LIGHT_E2E =
-  /^e2e\/src\/(?:tests\/(?:smoke\.|docs\.|explain\/)|harness\/(?:lab|oracles|random)\/|bench\/|scenarios\/(?:robustness\/|full-run\/|quiet-machine\.))/;
 const isSlow = (file: string): boolean => file.endsWith(".slow.test.ts");
-const isUnit = (file: string): boolean => !isSlow(file) && (!file.startsWith("e2e/") || LIGHT_E2E.test(file));
+/** A test in `e2e` may need servers, a browser or other downloads, unless its name says otherwise. */
+const isUnit = (file: string): boolean =>
+  file.startsWith("e2e/") ? file.endsWith(".unit.test.ts") || file.endsWith(".kernel.test.ts") : !isSlow(file);
 
 /** These files run the short form of a scenario. `npm run test:full` runs the full forms, one at a time. */
 const isScenario = (file: string): boolean => file.startsWith("e2e/src/scenarios/tests/");
@@ -29,6 +28,11 @@ const runsInVm = (file: string): boolean => file.endsWith(".vm.test.ts");
 /** These files boot a guest of their own. */
 const bootsVm = (file: string): boolean => file.endsWith(".boot.test.ts");
 const needsVm = (file: string): boolean => runsInVm(file) || bootsVm(file);
+
+const isEndToEnd = (file: string): boolean => !isUnit(file) && !needsVm(file);
+/** A test runs in the gate unless its name opts out. A scenario takes minutes, so its name must opt in. */
+const isInGate = (file: string): boolean =>
+  isScenario(file) ? file.endsWith(".gate.test.ts") : isEndToEnd(file) && !file.endsWith(".full.test.ts");
 
 /**
  * A kernel test replaces its process to enter namespaces, and so may a test of another suite. An isolated test observes
@@ -48,7 +52,8 @@ const MISSING_KERNEL_FEATURE = "on a kernel without";
  */
 const SUITES = new Map([
   ["unit", { includes: (file: string) => isUnit(file) && !needsVm(file), filesPerCore: 3, testTimeoutSeconds: 180 }],
-  ["e2e", { includes: (file: string) => !isUnit(file) && !needsVm(file), filesPerCore: 1, testTimeoutSeconds: 900 }],
+  ["gate", { includes: isInGate, filesPerCore: 1, testTimeoutSeconds: 900 }],
+  ["e2e", { includes: isEndToEnd, filesPerCore: 1, testTimeoutSeconds: 900 }],
   [
     "all",
     { includes: (file: string) => !needsVm(file) && !isScenario(file), filesPerCore: 1, testTimeoutSeconds: 1800 },
@@ -89,7 +94,7 @@ const { values, positionals: patterns } = parseArgs({
   },
 });
 const suite =
-  SUITES.get(values.suite) ?? usageError(`Unknown suite '${values.suite}'; expected unit, e2e, all, vm or boot`);
+  SUITES.get(values.suite) ?? usageError(`Unknown suite '${values.suite}'; expected unit, gate, e2e, all, vm or boot`);
 const concurrency = Number(values.concurrency ?? suite.filesPerCore * Math.min(availableParallelism(), 4));
 if (!Number.isInteger(concurrency) || concurrency < 1) usageError("--concurrency must be a positive integer");
 if (values.base !== undefined && !values.changed) usageError("--base needs --changed");
@@ -118,7 +123,7 @@ function describeLeftOut(): string {
   const groups = [
     [rest.filter(isUnit).filter((file) => !needsVm(file)), "unit", `npm test${pattern}`],
     [slow, "slow", `npm run test:e2e${pattern || " -- .slow."}`],
-    [rest.filter((file) => !isUnit(file) && !needsVm(file)), "end-to-end", `npm run test:e2e${pattern}`],
+    [rest.filter(isEndToEnd), "end-to-end", `npm run test:e2e${pattern}`],
     [rest.filter(needsVm), "virtual machine", "npm run test:vm"],
   ] as const;
   // A user who selects another suite expects a partial run, and needs no list of the remaining files.
@@ -166,7 +171,7 @@ function planProcesses(): Map<string, readonly string[]> {
 
 const scratch = mkdtempSync(join(tmpdir(), "bulrush-tests-"));
 process.on("exit", () => rmSync(scratch, { recursive: true }));
-if (files.some((file) => file.startsWith("e2e/") && !isUnit(file) && !needsVm(file))) {
+if (files.some((file) => file.startsWith("e2e/") && isEndToEnd(file))) {
   // The shipped programs are what users run, and they start in less than half the time that their sources need.
   process.stdout.write("Bundling the programs\n");
   process.env["BULRUSH_LAB_BUNDLE"] = join(scratch, "bundle");

@@ -10,7 +10,7 @@ const HELP = `Usage: node --conditions=bulrush-source e2e/src/tests/console/main
 
 Save screenshots of the named console pages, or of all, to DIRECTORY: light and dark, wide and narrow.
 The console shows the demo cluster with N nodes (default 2) and N Typhas (default 2). With more than two nodes, the
-cluster also has 300 namespaces. The README's screenshot comes from incident.test.ts.
+cluster also has 300 namespaces. The README's screenshot comes from incident.full.test.ts.
 `;
 
 const inTeams = (app: number, part: string): string => `team-${app}/${part}`;

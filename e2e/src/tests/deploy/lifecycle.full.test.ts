@@ -28,7 +28,7 @@ const NO_NETWORK: readonly V1Taint[] = [
   { key: "node.kubernetes.io/network-unavailable", effect: "NoSchedule" },
 ];
 
-/** Saves the seconds that the API server needs to compile the admission policies. secrets.test.ts installs them. */
+/** Saves the seconds that the API server needs to compile the admission policies. secrets.full.test.ts installs them. */
 const QUICK_INSTALL = ["bulrush", CHART, "--no-hooks", "--set=admissionPolicies.enabled=false"];
 
 describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
