@@ -1,10 +1,10 @@
 import { hash } from "node:crypto";
 import { readFile } from "node:fs/promises";
-import { Agent as HttpAgent, request as httpRequest, type IncomingMessage } from "node:http";
-import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
+import { Agent as HttpAgent, type ClientRequest } from "node:http";
+import { Agent as HttpsAgent } from "node:https";
 import type { ConnectionOptions } from "node:tls";
 import { formatList, messageOf, readAtMost, truncate, withTimeout, must } from "@bulrush/base";
-import { explainCertificateError } from "@bulrush/base/tls";
+import { sendRequest } from "@bulrush/base/http";
 import type { NodeProblem } from "@bulrush/proto";
 import type { UploadReceipt } from "@bulrush/proto/flows";
 import {
@@ -164,21 +164,24 @@ export class ManagerClient {
     const { config } = this.#options;
     const tls = await typhaTls({ ...config, TyphaTokenFile: config.ManagerTokenFile })?.();
     const httpsAgent = tls && (await this.#httpsAgent(tls));
-    const headers = { "content-type": "application/json", ...(tls?.token && { authorization: `Bearer ${tls.token}` }) };
-    const options = { host, port, path: UPLOAD_PATH, method: "POST", headers, signal, timeout: CONNECT_TIMEOUT_MS };
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      const request = httpsAgent
-        ? httpsRequest({ ...options, agent: httpsAgent })
-        : httpRequest({ ...options, agent: this.#httpAgent });
-      request.on("socket", explainCertificateError);
-      request.on("timeout", () => {
-        if (request.socket?.connecting) request.destroy(new Error("the connection timed out, as at a blocked port"));
-      });
-      request.on("response", resolve).on("error", reject).end(body());
+    const transport = httpsAgent ? { protocol: "https:", agent: httpsAgent } : { agent: this.#httpAgent };
+    return sendRequest({
+      options: { ...transport, host, port, path: UPLOAD_PATH, signal, timeout: CONNECT_TIMEOUT_MS },
+      body: body(),
+      token: tls?.token || undefined,
+      onAttempt: failOnConnectTimeout,
+      read: async (response) => {
+        const bytes = await readAtMost(response, MAX_RESPONSE_BYTES);
+        return { status: response.statusCode ?? 0, text: String(bytes ?? "") };
+      },
     });
-    const bytes = await readAtMost(response, MAX_RESPONSE_BYTES);
-    return { status: response.statusCode ?? 0, text: String(bytes ?? "") };
   }
+}
+
+function failOnConnectTimeout(request: ClientRequest): void {
+  request.on("timeout", () => {
+    if (request.socket?.connecting) request.destroy(new Error("the connection timed out, as at a blocked port"));
+  });
 }
 
 function connectionRemedy(code: string | undefined, syscall: string | undefined): string {

@@ -1,9 +1,9 @@
 import { X509Certificate } from "node:crypto";
-import { request as httpRequest, type IncomingMessage } from "node:http";
-import { Agent, request as httpsRequest } from "node:https";
+import { Agent } from "node:https";
 import * as v from "valibot";
 import { hasCode, readAtMost } from "@bulrush/base";
-import { createTlsContext, explainCertificateError } from "@bulrush/base/tls";
+import { sendRequest } from "@bulrush/base/http";
+import { createTlsContext } from "@bulrush/base/tls";
 import { checkIdentity, identityOf } from "@bulrush/proto";
 import {
   checkTlsFiles,
@@ -53,27 +53,21 @@ export async function fetchReplica<T>(options: ReplicaRequest<T>): Promise<T> {
 }
 
 /** Sends the request. Returns the body, or undefined if it is too large. Rejects unless the status is 200. */
-async function requestReplica(options: ReplicaRequest<unknown>): Promise<Buffer | undefined> {
+function requestReplica(options: ReplicaRequest<unknown>): Promise<Buffer | undefined> {
   const { address, path, name, maxBytes, tls, signal } = options;
-  const payload = options.body && JSON.stringify(options.body);
-  const post = payload === undefined ? {} : { method: "POST", headers: { "content-type": "application/json" } };
-  const request = tls
-    ? httpsRequest(`https://${address}${path}`, { ...post, agent: currentAgent(tls), signal })
-    : httpRequest(`http://${address}${path}`, { ...post, agent: false, signal });
-  try {
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      request.on("socket", explainCertificateError).on("response", resolve).on("error", reject).end(payload);
-    });
-    if (response.statusCode === 200) return await readAtMost(response, maxBytes);
-    response.destroy();
-    const hint = response.statusCode === 403 ? `. ${CERTIFICATE_HINT}` : "";
-    throw new Error(`The request for the ${name} of replica ${address} failed with HTTP ${response.statusCode}${hint}`);
-  } catch (error) {
-    // The replica closed a pooled connection. Each attempt uses up one of those, so the retries end.
-    const wasClosed = hasCode(error, "ECONNRESET") || hasCode(error, "EPIPE");
-    if (request.reusedSocket && wasClosed && !signal.aborted) return requestReplica(options);
-    throw error;
-  }
+  return sendRequest({
+    url: `${tls ? "https" : "http"}://${address}${path}`,
+    options: { agent: tls ? currentAgent(tls) : false, signal },
+    body: options.body && JSON.stringify(options.body),
+    read: async (response) => {
+      if (response.statusCode === 200) return readAtMost(response, maxBytes);
+      const hint = response.statusCode === 403 ? `. ${CERTIFICATE_HINT}` : "";
+      throw new Error(
+        `The request for the ${name} of replica ${address} failed with HTTP ${response.statusCode}${hint}`,
+      );
+    },
+    shouldRetry: (error) => (hasCode(error, "ECONNRESET") || hasCode(error, "EPIPE")) && !signal.aborted,
+  });
 }
 
 /** Returns the pool for the certificates on disk. After a rotation, the previous pool's connections idle out. */

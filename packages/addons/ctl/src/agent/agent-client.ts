@@ -1,6 +1,5 @@
-import { once } from "node:events";
-import { type IncomingMessage, request } from "node:http";
 import { hasCode, messageOf } from "@bulrush/base";
+import { sendRequest } from "@bulrush/base/http";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import { inputError } from "../errors.ts";
 import { readBody } from "../fleet/admin-http.ts";
@@ -22,14 +21,19 @@ export const SOCKET_OPTION: OptionSpec = {
  */
 export async function queryAgent<T>(args: Pick<Arguments, "get">, path: string): Promise<T> {
   const socketPath = args.get("socket") ?? DEFAULT_SOCKET;
-  // A later error also destroys the response, and reaches its reader.
-  const call = request({ socketPath, path, agent: false }).on("error", () => {});
-  const timer = setTimeout(() => call.destroy(new Error(`no response within ${TIMEOUT_MS / 1000} s`)), TIMEOUT_MS);
+  let timer: NodeJS.Timeout | undefined;
   try {
-    const [response] = (await once(call.end(), "response")) as [IncomingMessage];
-    const text = await readBody(response);
-    if (response.statusCode !== 200) throw new Error(text.slice(0, 500).trim());
-    return JSON.parse(text) as T;
+    return await sendRequest({
+      options: { socketPath, path, agent: false },
+      onAttempt: (request) => {
+        timer = setTimeout(() => request.destroy(new Error(`no response within ${TIMEOUT_MS / 1000} s`)), TIMEOUT_MS);
+      },
+      read: async (response) => {
+        const text = await readBody(response);
+        if (response.statusCode !== 200) throw new Error(text.slice(0, 500).trim());
+        return JSON.parse(text) as T;
+      },
+    });
   } catch (error) {
     throw inputError(`Failed to query the agent at ${socketPath}: ${messageOf(error)}${hintOf(error)}`, error);
   } finally {

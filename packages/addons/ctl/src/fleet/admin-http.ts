@@ -1,7 +1,7 @@
-import { request as httpRequest, type IncomingMessage } from "node:http";
-import { request as httpsRequest, type RequestOptions } from "node:https";
+import type { ClientRequest, IncomingMessage } from "node:http";
+import type { RequestOptions } from "node:https";
 import { hasCode, messageOf, readAtMost } from "@bulrush/base";
-import { explainCertificateError } from "@bulrush/base/tls";
+import { sendRequest } from "@bulrush/base/http";
 import { inputError } from "../errors.ts";
 import { parseReviewError } from "./review-failure.ts";
 
@@ -63,32 +63,27 @@ function send(
   body: unknown,
   token: string | undefined,
 ): Promise<IncomingMessage> {
-  return new Promise((resolve, reject) => {
-    const method = body === undefined ? "GET" : "POST";
-    const request = (url.startsWith("https:") ? httpsRequest : httpRequest)(url, { ...options, method });
-    request.on("socket", explainCertificateError);
-    if (token !== undefined) request.setHeader("authorization", `Bearer ${token}`);
-    if (body !== undefined) request.setHeader("content-type", "application/json");
-    // A forwarded connection has no idle timeout of its own.
-    const timeout = new Error(`no response within ${TIMEOUT_MS / 1000} s`);
-    const timer = setTimeout(() => request.destroy(timeout), TIMEOUT_MS).unref();
-    const refresh = (): void => void timer.refresh();
-    request.on("close", () => {
-      clearTimeout(timer);
-      request.socket?.off("data", refresh);
-    });
-    let hasResponse = false;
-    request.on("response", (response) => {
-      hasResponse = true;
-      response.socket.on("data", refresh);
-      resolve(response);
-    });
-    request.on("error", (error) => {
-      // The server may have closed an idle connection just as it was reused. No request changes anything, so repeat it.
-      if (request.reusedSocket && !hasResponse && error !== timeout) resolve(send(url, options, body, token));
-      else reject(error);
-    });
-    request.end(body === undefined ? undefined : JSON.stringify(body));
+  const timeout = new Error(`no response within ${TIMEOUT_MS / 1000} s`);
+  return sendRequest({
+    url,
+    options,
+    body: body === undefined ? undefined : JSON.stringify(body),
+    token,
+    onAttempt: (request) => failWhenIdle(request, timeout),
+    read: async (response) => response,
+    // No request changes anything, so each is safe to repeat.
+    shouldRetry: (error) => error !== timeout,
+  });
+}
+
+/** Replaces the socket's idle timeout, which a forwarded connection does not have. */
+function failWhenIdle(request: ClientRequest, error: Error): void {
+  const timer = setTimeout(() => request.destroy(error), TIMEOUT_MS).unref();
+  const refresh = (): void => void timer.refresh();
+  request.on("response", (response) => response.socket.on("data", refresh));
+  request.on("close", () => {
+    clearTimeout(timer);
+    request.socket?.off("data", refresh);
   });
 }
 

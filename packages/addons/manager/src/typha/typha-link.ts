@@ -1,7 +1,6 @@
-import { type IncomingMessage, request as httpRequest } from "node:http";
-import { request as httpsRequest } from "node:https";
+import type { IncomingMessage } from "node:http";
 import { messageOf, readAtMost, withTimeout } from "@bulrush/base";
-import { explainCertificateError } from "@bulrush/base/tls";
+import { sendRequest } from "@bulrush/base/http";
 import { kubernetesConfig } from "@bulrush/server-runtime";
 import { formatServerAddress, type ServerSource, tlsOptions, typhaDiscovery, typhaTls } from "@bulrush/sync-client";
 import type { Context } from "../context.ts";
@@ -29,22 +28,13 @@ export function linkToTypha(context: Context): TyphaLink {
   async function send(url: string, body: object | undefined, signal: AbortSignal): Promise<unknown> {
     // The kubelet replaces the files, so they are read for each request.
     const material = typeof tls === "function" ? await tls() : tls;
-    const headers = { authorization: `Bearer ${material?.token}`, "content-type": "application/json" };
-    const options = {
-      method: body ? "POST" : "GET",
-      headers,
-      agent: false,
-      signal,
-      ...(material && tlsOptions(material)),
-    };
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      const request = (material ? httpsRequest : httpRequest)(url, options, resolve);
-      request.on("socket", explainCertificateError).on("error", reject).end(JSON.stringify(body));
+    return sendRequest({
+      url,
+      options: { agent: false, signal, ...(material && tlsOptions(material)) },
+      body: body && JSON.stringify(body),
+      token: material?.token,
+      read: readJson,
     });
-    const text = (await readAtMost(response, MAX_RESPONSE_BYTES))?.toString();
-    if (text === undefined) throw new Error("the response exceeds the size limit");
-    if (response.statusCode !== 200) throw new Error(`HTTP ${response.statusCode}: ${text.slice(0, 500)}`);
-    return JSON.parse(text);
   }
 
   return {
@@ -59,4 +49,11 @@ export function linkToTypha(context: Context): TyphaLink {
         },
       ),
   };
+}
+
+async function readJson(response: IncomingMessage): Promise<unknown> {
+  const text = (await readAtMost(response, MAX_RESPONSE_BYTES))?.toString();
+  if (text === undefined) throw new Error("the response exceeds the size limit");
+  if (response.statusCode !== 200) throw new Error(`HTTP ${response.statusCode}: ${text.slice(0, 500)}`);
+  return JSON.parse(text);
 }
