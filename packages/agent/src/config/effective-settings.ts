@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import pLimit from "p-limit";
 import {
   type ConfigLayer,
   FELIX_TABLE,
@@ -10,7 +11,6 @@ import {
 } from "@bulrush/config";
 import type { Logger } from "@bulrush/runtime";
 import { AgentError } from "../errors.ts";
-import { SerialQueue } from "../serial-queue.ts";
 import { type LocalSettings, saveLastGood } from "./local-settings.ts";
 
 /**
@@ -28,7 +28,7 @@ export interface SettingsChange {
 export class EffectiveSettings {
   readonly #local: LocalSettings;
   readonly #logger: Logger;
-  readonly #saves = new SerialQueue();
+  readonly #saves = pLimit(1);
   #committed: LoadedConfig<FelixConfig> | undefined;
   /** Messages of the current configuration problems, kept so that a persistent problem is logged only once. */
   #logged: ReadonlySet<string> = new Set();
@@ -70,14 +70,14 @@ export class EffectiveSettings {
     const isSaved = isDeepStrictEqual(this.#committed?.origins, loaded.origins);
     this.#committed = loaded;
     if (isSaved) return;
-    this.#saves
-      .run(() => saveLastGood(this.current))
-      .catch((error: unknown) => this.#logger.warn("Failed to save the last good settings", { error }));
+    this.#saves(() => saveLastGood(this.current)).catch((error: unknown) =>
+      this.#logger.warn("Failed to save the last good settings", { error }),
+    );
   }
 
   /** Resolves when the committed settings are on disk. */
   flush(): Promise<void> {
-    return this.#saves.drained();
+    return this.#saves(() => {});
   }
 
   #logProblems({ warnings, errors }: LoadedConfig<FelixConfig>): void {

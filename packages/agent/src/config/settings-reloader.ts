@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
+import pLimit from "p-limit";
 import { datastoreLayers, type FelixConfig } from "@bulrush/config";
 import type { ConfigUpdate, Encapsulation } from "@bulrush/proto";
 import type { LogFields, Logger, Shutdown } from "@bulrush/runtime";
-import { SerialQueue } from "../serial-queue.ts";
 import type { EffectiveSettings, SettingsChange } from "./effective-settings.ts";
 
 /** Calico's exit code for a configuration change that needs a new process. */
@@ -33,7 +33,7 @@ interface SettingsReloaderOptions {
  */
 export class SettingsReloader {
   readonly #options: SettingsReloaderOptions;
-  readonly #queue = new SerialQueue();
+  readonly #queue = pLimit(1);
   #pendingReloads = 0;
   /** Marks the newest sequence number. */
   #deferredMark: (() => void) | undefined;
@@ -107,8 +107,7 @@ export class SettingsReloader {
   #enqueue(reload: () => Promise<void>): void {
     const { logger, shutdown } = this.#options;
     this.#pendingReloads++;
-    void this.#queue
-      .run(async () => (shutdown.signal.aborted ? undefined : reload()))
+    void this.#queue(async () => (shutdown.signal.aborted ? undefined : reload()))
       .catch((error: unknown) => logger.error("Failed to reload configuration", { error }))
       .finally(() => {
         this.#pendingReloads--;

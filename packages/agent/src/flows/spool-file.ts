@@ -3,10 +3,10 @@ import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { deserialize, serialize } from "node:v8";
 import { crc32 } from "node:zlib";
+import pLimit from "p-limit";
 import { hasCode } from "@bulrush/base";
 import { replaceFile } from "@bulrush/base/files";
 import type { Logger } from "@bulrush/runtime";
-import { SerialQueue } from "../serial-queue.ts";
 
 /** Holds a CRC-32 in 4 big-endian bytes, and then V8's serialization of a value. Rename it when that value's type changes. */
 const NAME = "spool-v1";
@@ -16,7 +16,7 @@ export class SpoolFile<T> {
   readonly #directory: string;
   readonly #path: string;
   readonly #logger: Logger;
-  readonly #writes = new SerialQueue();
+  readonly #writes = pLimit(1);
   #mayExist = false;
   #isFailing = false;
 
@@ -64,7 +64,7 @@ export class SpoolFile<T> {
 
   async #write(change: () => Promise<void>): Promise<void> {
     try {
-      await this.#writes.run(change);
+      await this.#writes(change);
       this.#isFailing = false;
     } catch (error) {
       if (!this.#isFailing) this.#logger.warn("Failed to save the flow spool", { path: this.#path, error });

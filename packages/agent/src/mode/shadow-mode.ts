@@ -1,8 +1,8 @@
+import pLimit from "p-limit";
 import { type CancelTimer, must } from "@bulrush/base";
 import { createShadowDataplane, dataplaneConfig, shadowConnections } from "@bulrush/dataplane";
 import type { ShadowResult } from "../admin/admin-socket.ts";
 import type { Agent } from "../agent.ts";
-import { SerialQueue } from "../serial-queue.ts";
 import type { Mode, ModeContext } from "./mode.ts";
 
 /** Pause between the evaluations that update the metric and the log. */
@@ -34,7 +34,7 @@ export const shadowMode: Mode = (context) => {
 class ShadowReporter {
   readonly #agent: Agent;
   readonly #context: ModeContext;
-  readonly #queue = new SerialQueue();
+  readonly #queue = pLimit(1);
   /** Number of denied connections in the latest evaluation. NaN if that evaluation had no result. */
   #denied = Number.NaN;
   #cancel: CancelTimer = () => {};
@@ -54,7 +54,7 @@ class ShadowReporter {
 
   /** Evaluates the current connections. Rejects if the kernel cannot be read. */
   report(): Promise<ShadowResult> {
-    return this.#queue.run(async () => {
+    return this.#queue(async () => {
       const result = await this.#evaluate().catch((error: unknown) => {
         this.#denied = Number.NaN;
         throw error;

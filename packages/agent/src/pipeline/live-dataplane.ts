@@ -1,5 +1,6 @@
 import { EventEmitter } from "node:events";
 import { isDeepStrictEqual } from "node:util";
+import pLimit from "p-limit";
 import { must } from "@bulrush/base";
 import { DataplaneState } from "@bulrush/calc";
 import type {
@@ -15,7 +16,6 @@ import type { ToDataplane } from "@bulrush/proto";
 import type { FlowText } from "@bulrush/verdict";
 import { endpointReports } from "../report/endpoint-report.ts";
 import { type ExplainedHost, explainOnHost, type HostExplanation } from "../report/explain-on-host.ts";
-import { SerialQueue } from "../serial-queue.ts";
 import { replay } from "./replay.ts";
 import { type ReviewProblems, StatusMerger } from "./status-merger.ts";
 
@@ -66,7 +66,7 @@ export class LiveDataplane implements DataplaneHandle {
   #nextId = 0;
   /** The settings of the most recently started instance. */
   #settings: DataplaneConfig | undefined;
-  readonly #queue = new SerialQueue();
+  readonly #queue = pLimit(1);
   /** Number of queued or running operations. */
   #pendingOperations = 0;
   /** An instance that is stopped before this settles would discard the messages. */
@@ -170,7 +170,7 @@ export class LiveDataplane implements DataplaneHandle {
   mark(sequence: number): void {
     this.#mark = sequence;
     if (this.#pendingOperations === 0) this.#active.handle.mark(sequence);
-    else void this.#enqueue(() => Promise.resolve(this.#active.handle.mark(sequence)));
+    else void this.#enqueue(() => Promise.resolve(this.#active.handle.mark(sequence))).catch(() => {});
   }
 
   /** Passes on the inputs that have changed, and keeps all of them for the next instance. */
@@ -240,7 +240,7 @@ export class LiveDataplane implements DataplaneHandle {
 
   async stop(): Promise<void> {
     this.#stopped = true;
-    await this.#queue.drained();
+    await this.#queue(() => {});
     await Promise.allSettled([this.#lastSend]);
     await this.#replacement?.handle.stop();
     await this.#active.handle.stop();
@@ -248,7 +248,7 @@ export class LiveDataplane implements DataplaneHandle {
 
   #enqueue<T>(work: () => Promise<T>): Promise<T> {
     this.#pendingOperations++;
-    return this.#queue.run(() => work().finally(() => this.#pendingOperations--));
+    return this.#queue(() => work().finally(() => this.#pendingOperations--));
   }
 
   #eventsOf(id: number): DataplaneEvents {

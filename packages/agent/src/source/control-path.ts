@@ -2,6 +2,7 @@ import { getServers } from "node:dns";
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { isDeepStrictEqual } from "node:util";
+import pLimit from "p-limit";
 import { type CancelTimer, type Clock, compareStrings, withTimeout } from "@bulrush/base";
 import { canConnect } from "@bulrush/base/can-connect";
 import type { FelixConfig } from "@bulrush/config";
@@ -17,7 +18,6 @@ import { formatAddress, parseAddress } from "@bulrush/ip";
 import type { Logger } from "@bulrush/runtime";
 import { parseServerAddresses, type ServerAddress } from "@bulrush/sync-client";
 import * as v from "valibot";
-import { SerialQueue } from "../serial-queue.ts";
 import { jsonFileWriter, readJsonFile } from "../state/json-file.ts";
 import { SERVERS_FILE } from "../state/state-files.ts";
 
@@ -69,7 +69,7 @@ export class ControlPath {
   readonly #save: (value: v.InferOutput<typeof SAVED>) => Promise<void>;
   /** The last registration of each role in this process. */
   readonly #registered = new Map<string, { list: readonly ServerAddress[]; atMs: number; done: Promise<void> }>();
-  readonly #releases = new SerialQueue();
+  readonly #releases = pLimit(1);
   #servers: Server[];
   #gateways: string[];
   /** The latest two dataplanes, of which one is active. */
@@ -103,7 +103,7 @@ export class ControlPath {
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#cancelTrace?.();
-    await this.#releases.drained();
+    await this.#releases(() => {});
   }
 
   /** Replaces the servers of a role. Resolves when the client may dial them, and never rejects. */
@@ -135,7 +135,7 @@ export class ControlPath {
     if (isChanged) this.#traceAfter(TRACE_DELAY_MS.changed);
     else if (this.#cancelTrace === undefined) this.#traceAfter(TRACE_DELAY_MS.unchanged);
     this.#publish();
-    await this.#releases.run(() => this.#release(role));
+    await this.#releases(() => this.#release(role));
   }
 
   /** Replaces the servers that are not kept. Returns true if one of the added addresses is new. */

@@ -1,8 +1,8 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
+import pLimit from "p-limit";
 import { tryParseJson } from "@bulrush/base";
 import { readOrEmpty, replaceFile } from "@bulrush/base/files";
-import { SerialQueue } from "../serial-queue.ts";
 
 /** Reads a JSON file from the state directory. Returns undefined if `directory` is "" or the file is unreadable. */
 export function readJsonFile(directory: string, name: string): unknown {
@@ -19,7 +19,7 @@ export function jsonFileWriter<T>(
   initial: T,
   onError: (error: unknown) => void,
 ): (value: T) => Promise<void> {
-  const writes = new SerialQueue();
+  const writes = pLimit(1);
   let latest = JSON.stringify(initial);
   let written = latest;
   const write = async (): Promise<void> => {
@@ -31,6 +31,6 @@ export function jsonFileWriter<T>(
   };
   return (value) => {
     latest = JSON.stringify(value);
-    return writes.run(write).catch(onError);
+    return writes(write).catch(onError);
   };
 }

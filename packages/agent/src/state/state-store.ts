@@ -1,12 +1,12 @@
 import { existsSync } from "node:fs";
 import { mkdir, unlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import pLimit from "p-limit";
 import { type CancelTimer, hasCode, messageOf, pushAll } from "@bulrush/base";
 import type { Update } from "@bulrush/model";
 import type { KindPosition } from "@bulrush/proto";
 import type { Logger } from "@bulrush/runtime";
 import { AgentError } from "../errors.ts";
-import { SerialQueue } from "../serial-queue.ts";
 import { bytesOf } from "./record.ts";
 import {
   BASE_FILE,
@@ -85,7 +85,7 @@ interface Batch {
  */
 export class StateStore {
   readonly #options: StateStoreOptions;
-  readonly #queue = new SerialQueue();
+  readonly #queue = pLimit(1);
   #state: State = { phase: "idle" };
   readonly #savedPositions = new WeakSet<KindPosition>();
   /** True from `begin` until `done`. No journal is open then, and the base ends with the position anyway. */
@@ -122,14 +122,14 @@ export class StateStore {
     const marker = join(this.#options.directory, STARTING_FILE);
     // Ignore a failure to write the marker file. On a full disk, `restore` cannot start a journal and deletes the saved
     // state, so that state still cannot cause a crash loop.
-    return this.#queue.run(() => writeFile(marker, "", { mode: 0o600 }).catch(() => {}));
+    return this.#queue(() => writeFile(marker, "", { mode: 0o600 }).catch(() => {}));
   }
 
   /**
    * Removes the startup marker file, so that the agent's next run does not suspect the saved state of causing a crash.
    */
   confirmStart(): Promise<void> {
-    return this.#queue.run(() => unlink(join(this.#options.directory, STARTING_FILE)).catch(() => {}));
+    return this.#queue(() => unlink(join(this.#options.directory, STARTING_FILE)).catch(() => {}));
   }
 
   /** Keeps the saved state from being restored, and stops saving until the next `begin`. */
@@ -139,7 +139,7 @@ export class StateStore {
     this.#state = { phase: "failed", reason };
     logger.warn("Renaming the saved state files so that the agent does not restore them", { directory, reason });
     if (state.phase === "saving") state.cancelSync?.();
-    void this.#queue.run(async () => {
+    void this.#queue(async () => {
       await setStateAside(directory).catch((error: unknown) =>
         logger.warn("Failed to rename the saved state", { error }),
       );
@@ -152,7 +152,7 @@ export class StateStore {
   canResume(): Promise<boolean> {
     const { directory } = this.#options;
     const path = join(directory, TEMPORARY_FILE);
-    return this.#queue.run(async () => {
+    return this.#queue(async () => {
       if (this.#state.phase !== "failed") return false;
       try {
         await mkdir(directory, { recursive: true, mode: 0o700 });
@@ -246,7 +246,7 @@ export class StateStore {
     } catch (error) {
       // Record the failure immediately instead of queuing it, because a hung disk may be blocking the write queue.
       this.#fail(state, error);
-      void this.#queue.run(() => state.writer.discard());
+      void this.#queue(() => state.writer.discard());
     }
   }
 
@@ -255,7 +255,7 @@ export class StateStore {
    * them.
    */
   flush(): Promise<void> {
-    return this.#queue.drained();
+    return this.#queue(() => {});
   }
 
   /** Writes pending changes to the disk and closes the files. */
@@ -287,7 +287,7 @@ export class StateStore {
     const state = this.#state;
     if (state.phase !== "saving") return this.flush();
     state.batch = undefined;
-    return this.#queue.run(async () => {
+    return this.#queue(async () => {
       try {
         if (this.#state === state) await task(state.writer);
       } catch (error) {

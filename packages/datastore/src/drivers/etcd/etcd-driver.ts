@@ -1,3 +1,4 @@
+import pLimit from "p-limit";
 import { type Clock, getOrInsert, must } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
 import type { DatastoreKind } from "@bulrush/model";
@@ -16,7 +17,7 @@ import { DatastoreError } from "../../api/errors.ts";
 import { Pacer } from "../common/pacer.ts";
 import { PROXY_IDLE_TIMEOUT_MS } from "../common/proxy-idle-timeout.ts";
 import { SkippedObjects } from "../common/skipped-objects.ts";
-import { Semaphore } from "../common/semaphore.ts";
+import { acquirePermit } from "../common/permit.ts";
 import { ALLOW_PROFILE } from "../common/allow-profile.ts";
 import type { DatastoreContext } from "../../api/context.ts";
 import { EtcdClient } from "./client/etcd-client.ts";
@@ -49,7 +50,7 @@ export class EtcdDriver implements DatastoreDriver {
   readonly #random: () => number;
   readonly #pacers = new Map<DatastoreKind, Pacer>();
   /** Serializes full lists to limit the load on etcd at startup. */
-  readonly #listSemaphore = new Semaphore(1);
+  readonly #listLimit = pLimit(1);
   readonly #skipped: SkippedObjects;
 
   /** Validates the configuration without connecting. Throws DATASTORE_BAD_CONFIG if it is invalid. */
@@ -68,7 +69,7 @@ export class EtcdDriver implements DatastoreDriver {
     const range = this.#rangeOf(request);
     const pacer = this.#pacerOf(kind);
     await pacer.wait(signal);
-    using _permit = name === undefined ? await this.#listSemaphore.acquire(signal) : undefined;
+    using _permit = name === undefined ? await acquirePermit(this.#listLimit, signal) : undefined;
     this.#skipped.startList(kind);
     try {
       let revision = "";

@@ -1,3 +1,4 @@
+import pLimit from "p-limit";
 import { abortable, type Clock, getOrInsert, messageOf } from "@bulrush/base";
 import type { ConversionOptions, Problem } from "@bulrush/convert";
 import { CALICO_CRD_V1, type DatastoreKind, isObject } from "@bulrush/model";
@@ -20,7 +21,7 @@ import { PROXY_IDLE_TIMEOUT_MS } from "../../common/proxy-idle-timeout.ts";
 import { PodReader } from "./pod-reader.ts";
 import { readObject } from "./read-object.ts";
 import { SkippedObjects } from "../../common/skipped-objects.ts";
-import { Semaphore } from "../../common/semaphore.ts";
+import { acquirePermit } from "../../common/permit.ts";
 import {
   collectionOf,
   isStoredInCalicoCrd,
@@ -59,9 +60,9 @@ export class KubernetesDriver implements DatastoreDriver {
   readonly #discovery: ApiDiscovery;
   readonly #groups: GroupFollower;
   readonly #reader: ListReader;
-  readonly #listSemaphore = new Semaphore(1);
+  readonly #listLimit = pLimit(1);
   /** Idle kinds are probed at the same time. Taking turns lets them reuse connections instead of opening one each. */
-  readonly #probeSemaphore = new Semaphore(2);
+  readonly #probeLimit = pLimit(2);
   /** The end of the latest list of each of the {@link ALLOCATING_KINDS}. Undefined once pods have been requested. */
   #allocationLists: Map<DatastoreKind, Promise<void>> | undefined = new Map();
   readonly #pacers = new Map<DatastoreKind, Pacer>();
@@ -108,7 +109,7 @@ export class KubernetesDriver implements DatastoreDriver {
       if (group !== undefined) this.#groups.onListStarted(request, group);
       const selections = await this.#selectionsOf(request, group);
       if (kind === "WorkloadEndpoint") await this.#awaitAllocations(signal);
-      using _permit = name === undefined ? await this.#listSemaphore.acquire(signal) : undefined;
+      using _permit = name === undefined ? await acquirePermit(this.#listLimit, signal) : undefined;
       yield* this.#pages(request, selections);
       pacer.succeeded();
     } catch (error) {
@@ -188,7 +189,7 @@ export class KubernetesDriver implements DatastoreDriver {
         skipRateLimit: true,
         signal,
       };
-      using _permit = await this.#probeSemaphore.acquire(signal);
+      using _permit = await acquirePermit(this.#probeLimit, signal);
       const list = await this.#transport.fetch(request).catch(throwAsDatastoreError);
       const revision = isObject(list) && isObject(list["metadata"]) ? list["metadata"]["resourceVersion"] : "";
       revisions.push(typeof revision === "string" ? revision : "");
