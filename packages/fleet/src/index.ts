@@ -1,16 +1,10 @@
 export { bgpReports } from "./health/assess-bgp.ts";
-export {
-  ANY_NAMESPACE,
-  assessFleet,
-  certificateProblems,
-  unconfirmedChanges,
-  type ClusterFacts,
-  type FleetFacts,
-  type HealthScope,
-  isAgent,
-  isEnforcingAgent,
-  omittedProblems,
-} from "./health/assess-fleet.ts";
+export { isAgent, isEnforcingAgent } from "./health/agent-connections.ts";
+export { omittedProblems } from "./health/agent-problems.ts";
+export { assessFleet } from "./health/assess-fleet.ts";
+export type { ClusterFacts, FleetFacts, HealthScope } from "./health/fleet-facts.ts";
+export { certificateProblems } from "./health/replica-problems.ts";
+export { ANY_NAMESPACE, unconfirmedChanges } from "./health/rollout-problems.ts";
 export { clientLagMs } from "./health/client-lag.ts";
 export { type Diagnosis, diagnose, type Finding, isOutage, outageEffect } from "./health/diagnose.ts";
 export { type PolicyStatus, RolloutAssessment } from "./health/assess-rollout.ts";

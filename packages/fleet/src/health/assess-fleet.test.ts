@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BGP_INFO, bgpReport, SHADOW_AGENT_INFO } from "@bulrush/proto";
 import { testReport } from "@bulrush/proto/testing";
-import { assessFleet, type ClusterFacts, type FleetFacts, type HealthScope } from "./assess-fleet.ts";
+import { assessFleet } from "./assess-fleet.ts";
+import type { ClusterFacts, FleetFacts, HealthScope } from "./fleet-facts.ts";
 import type { PeerState, ReplicaReport, ClientView } from "@bulrush/proto/admin";
 
 type Replica = FleetFacts["replicas"][number];

@@ -1,7 +1,7 @@
 /** The status of single policies, by the rules that `assessFleet` applies to the manifests of `wait`. */
 import { formatList, getOrInsert, pluralize, truncate } from "@bulrush/base";
 import { describeRollback, formatTimestamp } from "@bulrush/model";
-import { ANY_NAMESPACE, hasApplied, namespaceOfPolicy, unlistedNamespaces } from "./assess-fleet.ts";
+import { ANY_NAMESPACE, hasApplied, namespaceOfPolicy, unlistedNamespaces } from "./rollout-problems.ts";
 import type { PolicyVersion, Rollout } from "@bulrush/proto/admin";
 
 type Agent = Rollout["agents"][number];
