@@ -6,7 +6,8 @@ import { seededRandom } from "@bulrush/base";
 import { forecastMoves } from "@bulrush/fleet";
 import { silentLogger } from "@bulrush/runtime";
 import { SimulatedFleet } from "../testing/simulated-fleet.ts";
-import { Balancer, type BalancerSettings } from "./balancer.ts";
+import { Balancer } from "./balancer.ts";
+import type { BalancerSettings } from "./balancer-options.ts";
 
 const SETTINGS: BalancerSettings = {
   lower: 400,

@@ -1,7 +1,7 @@
 import { ROUTES, type ServerLoad } from "@bulrush/proto/admin";
 import { fetchReplica } from "../server/fetch-replica.ts";
 import type { SyncTlsSettings } from "../server/tls-material.ts";
-import type { Reserve } from "./balancer.ts";
+import type { Reserve } from "./balancer-options.ts";
 
 /** Fetches `/v1/load` with {@link fetchReplica}, and reserves a connection slot if `reserve` is set. */
 export function fetchLoad(

@@ -1,7 +1,8 @@
 import { must, type Random } from "@bulrush/base";
 import { silentLogger } from "@bulrush/runtime";
 import type { ManualClock } from "@bulrush/testkit";
-import { Balancer, type BalancedStream, type BalancerSettings, type Reserve } from "../rebalance/balancer.ts";
+import { Balancer } from "../rebalance/balancer.ts";
+import type { BalancedStream, BalancerSettings, Reserve } from "../rebalance/balancer-options.ts";
 import type { TyphaEndpoint } from "../rebalance/typha-endpoints.ts";
 
 /** A connected client of the simulation. */
