@@ -9,24 +9,7 @@ import type { DatastoreDriver } from "../api/driver.ts";
 import { datastoreCodeOf } from "../api/errors.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
 import { MIN_PROBE_INTERVAL_MS, PROBE_INTERVAL_MS, PROBE_TIMEOUT_MS } from "./timing.ts";
-
-/** The list/watch loop of the kind. */
-export interface WatchLoop {
-  /** Returns the revision of the last event or complete list. */
-  revision(): Revision;
-  /** Returns whether a watch is open. */
-  isWatching(): boolean;
-  /** Returns whether the loop has completed a list, and watches or is about to. */
-  hasListed(): boolean;
-  /** Returns whether the loop is waiting for its watch, and has had no response since a monotonic time. */
-  isSilentSince(timeMs: number): boolean;
-  /** Ends the watch, or the request for one. */
-  endWatch(): void;
-  /** Called when a probe counts as a response for the kind. */
-  onResponse(): void;
-  /** Called when a probe shows that the server has the kind. */
-  onKindFound(): void;
-}
+import type { WatchLoop } from "./watch-loop.ts";
 
 interface RestoreDetectorOptions {
   readonly kind: DatastoreKind;
@@ -112,7 +95,8 @@ export class RestoreDetector {
       return false;
     }
     if (isOlder(this.#probed.revision, revision)) return !this.#needsList;
-    const isSilent = loop.isSilentSince(sinceMs) && isOlder(loop.revision(), revision);
+    const { revision: reached, silentSinceMs = Infinity } = loop.position();
+    const isSilent = silentSinceMs < sinceMs && isOlder(reached, revision);
     if (isSilent && this.#doubt === "none") {
       logger?.info("A client is ahead of a silent watch; listing again", { kind });
       this.#doubt = "listing";
@@ -127,15 +111,15 @@ export class RestoreDetector {
    * the signal aborts.
    */
   async keepProbing(): Promise<void> {
-    const { clock, driver, loop, peers, signal } = this.#options;
+    const { clock, driver, peers, signal } = this.#options;
     const highest = (peer: RestoreDetector): bigint =>
-      peer.#options.loop.revision().reduce((a, b) => (a > b ? a : b), 0n);
+      peer.#options.loop.position().revision.reduce((a, b) => (a > b ? a : b), 0n);
     for (;;) {
       await sleep(clock, PROBE_INTERVAL_MS, signal);
       // A restore that takes back the revision of any watch also takes back the highest one.
-      const watching = peers().filter((peer) => peer.#options.loop.isWatching());
+      const watching = peers().filter((peer) => peer.#isWatching());
       const [newest] = watching.sort((a, b) => Number(highest(b) - highest(a)));
-      if (newest === this || !loop.isWatching() || driver.type === "file") await this.#probe();
+      if (newest === this || !this.#isWatching() || driver.type === "file") await this.#probe();
     }
   }
 
@@ -143,7 +127,7 @@ export class RestoreDetector {
   async #probe(): Promise<void> {
     const { clock, driver, isDispensable, kind, logger, loop, peers, signal } = this.#options;
     const atMs = clock.monotonicMs();
-    const seen = loop.revision();
+    const seen = loop.position().revision;
     if (atMs < this.#nextProbeMs) return;
     // Block other probes until this one ends.
     this.#nextProbeMs = Infinity;
@@ -152,24 +136,28 @@ export class RestoreDetector {
         driver.probe(kind, AbortSignal.any([timeout, signal])),
       );
       // A probe does not use the watch's connection, so it shows that a kind is fresh only if the driver has no other way.
-      if (typeof current !== "string") return loop.onResponse();
-      loop.onKindFound();
+      if (typeof current !== "string") return loop.onProbed("responded");
+      loop.onProbed("kind-found");
       const revision = parseRevision(current);
       // A revision that is not decimal counts as 0. It admits every waiting client, and does not indicate a restore.
       this.#probed = { atMs, revision };
-      if (revision.includes(0n) || !loop.isWatching() || !isOlder(revision, seen)) return;
+      if (revision.includes(0n) || !this.#isWatching() || !isOlder(revision, seen)) return;
       logger?.warn("The datastore revision decreased; listing again", { kind, seen: seen.join("/"), current });
       for (const peer of peers()) peer.#listAgain();
     } catch (error) {
       const code = datastoreCodeOf(error);
       const isForbidden = code === "DATASTORE_UNAUTHORIZED" && isDispensable;
       const isKindUnavailable = code === "DATASTORE_NOT_FOUND" || isForbidden;
-      if (!isKindUnavailable || loop.hasListed()) return;
+      if (!isKindUnavailable || loop.position().phase !== "listing") return;
       this.#probed = { atMs, revision: [] };
-      loop.onResponse();
+      loop.onProbed("responded");
     } finally {
       this.#nextProbeMs = atMs + MIN_PROBE_INTERVAL_MS;
     }
+  }
+
+  #isWatching(): boolean {
+    return this.#options.loop.position().phase === "watching";
   }
 
   #listAgain(): void {

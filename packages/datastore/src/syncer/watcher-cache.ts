@@ -8,7 +8,7 @@ import { KindHealth } from "./kind-health.ts";
 import type { KindOutput } from "./kind-output.ts";
 import { KindProgress } from "./kind-progress.ts";
 import { KindQueue } from "./kind-queue.ts";
-import { RestoreDetector, type WatchLoop } from "./restore-detector.ts";
+import { RestoreDetector } from "./restore-detector.ts";
 import {
   CONNECTION_TIMEOUT_MS,
   LIST_RETRY_INTERVAL_MS,
@@ -19,6 +19,7 @@ import {
   SHORT_WATCHES,
   WATCH_POLL_INTERVAL_MS,
 } from "./timing.ts";
+import type { WatchLoop, WatchPosition } from "./watch-loop.ts";
 
 interface WatcherCacheOptions {
   readonly kind: DatastoreKind;
@@ -207,22 +208,24 @@ export class WatcherCache {
 
   #watchLoop(): WatchLoop {
     return {
-      revision: () => this.progress.read,
-      isWatching: () => this.isWatching,
-      hasListed: () => this.#state.type === "watch",
-      isSilentSince: (timeMs) => {
-        const isReading = this.#state.type === "watch" && this.#outputs.values().some(({ isBlocked }) => !isBlocked);
-        return isReading && (this.#lastResponseMs ?? 0) < timeMs;
-      },
+      position: () => this.#position(),
       endWatch: () => {
         this.#opening?.abort(new Error("Listing again"));
         this.#stream?.close();
       },
-      onResponse: () => this.#onResponse(),
-      onKindFound: () => {
-        if (this.#state.type === "api-missing") this.#delay?.abort();
+      onProbed: (outcome) => {
+        if (outcome === "responded") this.#onResponse();
+        else if (this.#state.type === "api-missing") this.#delay?.abort();
       },
     };
+  }
+
+  #position(): WatchPosition {
+    const revision = this.progress.read;
+    if (this.#state.type !== "watch") return { phase: "listing", revision, silentSinceMs: undefined };
+    const phase = this.isWatching ? "watching" : "opening";
+    const isReading = this.#outputs.values().some(({ isBlocked }) => !isBlocked);
+    return { phase, revision, silentSinceMs: isReading ? (this.#lastResponseMs ?? 0) : undefined };
   }
 
   async #run(): Promise<void> {
