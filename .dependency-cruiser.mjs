@@ -48,10 +48,12 @@ const FOLDER_LAYERS = {
   typha: [
     ["cache"],
     ["server"],
-    ["pipeline"],
+    ["auth", "config", "scope"],
+    ["bgp", "pipeline"],
     ["rebalance", "scale"],
     ["fleet", "startup-taint"],
     ["admin", "webhook"],
+    ["daemon"],
   ],
 };
 

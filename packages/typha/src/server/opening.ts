@@ -1,3 +1,4 @@
+import type { ScopeRequest } from "@bulrush/proto";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { type Cursor, StreamCursor } from "./stream-cursor.ts";
 
@@ -8,6 +9,14 @@ export interface Opening {
   /** The frames that follow the welcome. */
   readonly frames: readonly Buffer[];
   readonly cursor: Cursor;
+}
+
+/** Opens the streams that carry only the scope of one node. */
+export interface ScopeSource {
+  /** Set by the server. Called when frames were queued without a new breadcrumb. */
+  onQueued: () => void;
+  /** @param hasState Whether the node has had a stream before. */
+  open(node: string, request: ScopeRequest, signal: AbortSignal, hasState: boolean): Promise<Opening>;
 }
 
 /** Opens a full stream with a snapshot. */
