@@ -31,7 +31,7 @@ test("an owner's endless task delays only its own, and ends at its deadline", as
   const own = run("guest", "own").then((result) => order.push(result));
   order.push(await run("shop", "other"));
   assert.deepEqual([workers.isRunning("guest"), workers.isRunning("mall")], [true, false]);
-  clock.advance(1000);
+  await clock.advance(1000);
   await Promise.all([ended, own]);
   assert.deepEqual(order, ["other", "own"]);
 });
@@ -50,7 +50,7 @@ test("bounds the tasks of one owner, and skips those that were canceled", async 
   const waiting = Array.from({ length: 63 }, () => assert.rejects(run("guest", "spin", cancel.signal), /canceled/));
   await assert.rejects(run("guest", "one more"), { statusCode: 429 });
   cancel.abort(new Error("canceled"));
-  clock.advance(1000);
+  await clock.advance(1000);
   await Promise.all([ended, ...waiting]);
   assert.equal(await run("guest", "next"), "next");
 });

@@ -254,7 +254,7 @@ describe("CNI files", { timeout: 120_000 }, () => {
       if (isCalled) writeResult("old", FLANNEL, -60);
       await startOpen();
       if (isCalled) callGate();
-      clock.advance(120_000);
+      await clock.advance(120_000);
       await settle();
       assert.deepEqual([active(), controller?.notices()], [gatedFlannel, []]);
     }
@@ -469,7 +469,7 @@ describe("CNI files", { timeout: 120_000 }, () => {
     await waitFor(() => /keeps changing/.test(JSON.stringify(health.rows())), {
       onRetry() {
         rmSync(join(dir, "conf", COPY), { force: true });
-        clock.advance(100);
+        void clock.advance(100);
       },
       intervalMs: 5,
     });

@@ -57,13 +57,13 @@ test("CacheFeeder publishes immediately while the server is idle", () => {
 
 test("CacheFeeder batches updates under load and publishes the status after its KVs", async () => {
   const { feeder, frames, clock, cache } = createFixture();
-  feeder.onUpdates([settingUpdate("a=1@1")]);
+  void feeder.onUpdates([settingUpdate("a=1@1")]);
   feeder.onFanOut(9);
   await clock.advance(5);
   const before = cache.head.sequence;
-  feeder.onUpdates([settingUpdate("b=1@1")]);
+  void feeder.onUpdates([settingUpdate("b=1@1")]);
   feeder.onStatusUpdated("resync");
-  feeder.onUpdates([settingUpdate("c=1@1")]);
+  void feeder.onUpdates([settingUpdate("c=1@1")]);
   feeder.onStatusUpdated("in-sync");
   await clock.advance(3);
   assert.equal(cache.head.sequence, before, "the 9 ms flush window is still open");
@@ -73,11 +73,11 @@ test("CacheFeeder batches updates under load and publishes the status after its 
 
 test("CacheFeeder does not wait for the window when a batch is full", async () => {
   const { feeder, cache } = createFixture(3);
-  feeder.onUpdates([settingUpdate("a=1@1")]);
+  void feeder.onUpdates([settingUpdate("a=1@1")]);
   feeder.onFanOut(9);
   const before = cache.head.sequence;
-  feeder.onUpdates([settingUpdate("x=1@1")]);
-  feeder.onUpdates([settingUpdate("y=1@1"), settingUpdate("z=1@1")]);
+  void feeder.onUpdates([settingUpdate("x=1@1")]);
+  void feeder.onUpdates([settingUpdate("y=1@1"), settingUpdate("z=1@1")]);
   assert.equal(cache.head.sequence, before + 1);
 });
 
@@ -101,6 +101,6 @@ function podUpdate(workload: string): Update {
 
 test("CacheFeeder publishes sustained pod churn without delay", () => {
   const { feeder, clock, cache } = createFixture();
-  for (let i = 0; i < 100; i++) feeder.onUpdates([podUpdate(`churn${i}`)]);
+  for (let i = 0; i < 100; i++) void feeder.onUpdates([podUpdate(`churn${i}`)]);
   assert.deepEqual([cache.head.sequence, clock.pending], [100, 0]);
 });
