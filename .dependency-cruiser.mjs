@@ -100,6 +100,7 @@ const rules = [
     from: { path: WORKSPACE },
     to: { path: WORKSPACE, pathNot: "^$1/", dependencyTypes: ["local"] },
   },
+  { name: "e2e-in-script", from: { path: "^scripts/", pathNot: "\\.test\\.ts$" }, to: { path: "^e2e/" } },
   { name: "test-code-in-production", from: { pathNot: TEST_CODE }, to: { path: TEST_CODE } },
   {
     name: "io-in-pure-code",

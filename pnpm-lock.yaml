@@ -844,6 +844,9 @@ importers:
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base
+      execa:
+        specifier: 10.2.1
+        version: 10.2.1
 
   packages/netlink:
     dependencies:

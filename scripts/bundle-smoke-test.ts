@@ -5,7 +5,7 @@
  */
 import { join } from "node:path";
 import { build } from "esbuild";
-import { REPOSITORY } from "../e2e/src/harness/paths.ts";
+import { REPOSITORY } from "../packages/lib/testkit/src/tools/paths.ts";
 import { readManifest } from "./npm-package.ts";
 import { buildPayload } from "./release/payload.ts";
 

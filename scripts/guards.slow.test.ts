@@ -56,6 +56,15 @@ test("the import check finds relative, dynamic and type-only violations", () => 
   for (const [rule, file] of rows) assert.ok(output.includes(`${rule}: packages/${file}`), `${file}\n${output}`);
 });
 
+test("the import check lets only the tests in scripts import from e2e", () => {
+  const output = violations("depcruise", ["scripts"], {
+    "e2e/src/paths.ts": "",
+    "scripts/release/main.ts": 'import "../../e2e/src/paths.ts";',
+    "scripts/release/main.test.ts": 'import "../../e2e/src/paths.ts";',
+  });
+  assert.deepEqual(output.match(/e2e-in-script: \S+/g), ["e2e-in-script: scripts/release/main.ts"]);
+});
+
 test("the linter finds clocks, timers, randomness and computed imports in pure code", () => {
   const expressions = ["new Date()", "Math.random()", "setTimeout", "globalThis.process", "import(String(1))"];
   const files = expressions.map(

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { DEPLOY, parseObjects, secretsOf } from "../e2e/src/tests/deploy/chart.ts";
+import { DEPLOY } from "../packages/lib/testkit/src/tools/paths.ts";
+import { parseObjects, secretsOf } from "../e2e/src/tests/deploy/chart.ts";
 
 test("the manager mounts none of Typha's Secrets", () => {
   const objects = parseObjects(readFileSync(join(DEPLOY, "manifests/bulrush.yaml"), "utf8"));

@@ -2,7 +2,7 @@
 import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { execa } from "execa";
-import { syftBinary } from "../../e2e/src/harness/real-cluster/tools.ts";
+import { syftBinary } from "../../packages/lib/testkit/src/tools/programs.ts";
 import type { Options } from "./options.ts";
 
 export interface Build extends Options {

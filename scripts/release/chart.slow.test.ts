@@ -2,8 +2,10 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
-import { helmBinary } from "../../e2e/src/harness/real-cluster/tools.ts";
-import { CHART, HELM_VERSIONS, template } from "../../e2e/src/tests/deploy/chart.ts";
+import { HELM_VERSIONS } from "../../e2e/src/tests/deploy/chart.ts";
+import { template } from "../../packages/lib/testkit/src/tools/helm.ts";
+import { CHART } from "../../packages/lib/testkit/src/tools/paths.ts";
+import { helmBinary } from "../../packages/lib/testkit/src/tools/programs.ts";
 import { exec } from "./build.ts";
 import { buildChart } from "./chart.ts";
 

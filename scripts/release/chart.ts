@@ -1,11 +1,11 @@
 /** Packages the chart and the plain manifests, pinned to the digests of the images. */
 import { appendFileSync, cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { progress } from "../../e2e/src/harness/real-cluster/cache.ts";
-import { helmBinary } from "../../e2e/src/harness/real-cluster/tools.ts";
-import { CHART, DEPLOY } from "../../e2e/src/tests/deploy/chart.ts";
-import { plainManifests } from "../../e2e/src/tests/deploy/plain-manifests.ts";
 import { formatYaml } from "../../packages/lib/kube/src/yaml.ts";
+import { progress } from "../../packages/lib/testkit/src/tools/cache.ts";
+import { CHART, DEPLOY } from "../../packages/lib/testkit/src/tools/paths.ts";
+import { plainManifests } from "../../packages/lib/testkit/src/tools/plain-manifests.ts";
+import { helmBinary } from "../../packages/lib/testkit/src/tools/programs.ts";
 import { type Build, exec, writeArchive } from "./build.ts";
 
 /** The directories of `deploy` that the guides use besides the chart and the manifests. */

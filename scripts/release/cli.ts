@@ -1,8 +1,8 @@
 /** Builds the archives of bulrushctl and their krew manifest. */
 import { cpSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { progress } from "../../e2e/src/harness/real-cluster/cache.ts";
 import { formatYaml } from "../../packages/lib/kube/src/yaml.ts";
+import { progress } from "../../packages/lib/testkit/src/tools/cache.ts";
 import { type Build, checkVersion, exec, HOST_PLATFORM, sha256Of, writeArchive, writeSbom } from "./build.ts";
 import { buildPayload } from "./payload.ts";
 

@@ -2,8 +2,8 @@
 import { randomUUID } from "node:crypto";
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { progress, withLock } from "../../e2e/src/harness/real-cluster/cache.ts";
-import { readBuildContext, writeBuildContext } from "../../e2e/src/harness/real-cluster/images.ts";
+import { readBuildContext, writeBuildContext } from "../../packages/lib/testkit/src/tools/build-context.ts";
+import { progress, withLock } from "../../packages/lib/testkit/src/tools/cache.ts";
 import { type Artifact, type Build, checkVersion, exec, HOST_PLATFORM, writeSbom } from "./build.ts";
 import { buildArguments, TARGETS } from "./build-arguments.mjs";
 

@@ -2,8 +2,8 @@
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import { progress } from "../../e2e/src/harness/real-cluster/cache.ts";
-import { isOnPath } from "../../e2e/src/harness/real-cluster/tools.ts";
+import { progress } from "../../packages/lib/testkit/src/tools/cache.ts";
+import { isOnPath } from "../../packages/lib/testkit/src/tools/programs.ts";
 import { type Build, sha256Of } from "./build.ts";
 import { buildChart } from "./chart.ts";
 import { buildCli } from "./cli.ts";

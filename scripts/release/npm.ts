@@ -1,8 +1,8 @@
 /** Builds the archive that `npm install --global` takes. One archive serves every platform. */
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { REPOSITORY } from "../../e2e/src/harness/paths.ts";
-import { progress } from "../../e2e/src/harness/real-cluster/cache.ts";
+import { progress } from "../../packages/lib/testkit/src/tools/cache.ts";
+import { REPOSITORY } from "../../packages/lib/testkit/src/tools/paths.ts";
 import { type Build, checkVersion, exec } from "./build.ts";
 
 export async function buildNpmArchive(build: Build): Promise<void> {

@@ -5,7 +5,7 @@ import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
-import { nfpmBinary } from "../../e2e/src/harness/real-cluster/tools.ts";
+import { nfpmBinary } from "../../packages/lib/testkit/src/tools/programs.ts";
 
 const RPM_ARCH = { amd64: "x86_64", arm64: "aarch64" };
 const TIMEOUT_MS = 10 * 60_000;

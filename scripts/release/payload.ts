@@ -1,8 +1,8 @@
 /** Builds the programs for one platform together with Node.js, so that they run where it is not installed. */
 import { cpSync, readFileSync, appendFileSync } from "node:fs";
 import { join } from "node:path";
-import { REPOSITORY } from "../../e2e/src/harness/paths.ts";
-import { cached } from "../../e2e/src/harness/real-cluster/cache.ts";
+import { cached } from "../../packages/lib/testkit/src/tools/cache.ts";
+import { REPOSITORY } from "../../packages/lib/testkit/src/tools/paths.ts";
 import { downloadPackage, npmPlatform } from "../npm-package.ts";
 import { exec } from "./build.ts";
 

@@ -4,8 +4,8 @@ import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
-import { cosignBinary } from "../../e2e/src/harness/real-cluster/tools.ts";
 import { generateKeys } from "../../e2e/src/scenarios/release/build.ts";
+import { cosignBinary } from "../../packages/lib/testkit/src/tools/programs.ts";
 import { exec, writeArchive } from "./build.ts";
 import { publish } from "./publish.ts";
 

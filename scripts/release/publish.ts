@@ -1,7 +1,7 @@
 /** Runs publish.sh for a release that is signed with a key. */
 import { delimiter, dirname, join } from "node:path";
 import { execa } from "execa";
-import { cosignBinary, craneBinary, helmBinary, jqBinary } from "../../e2e/src/harness/real-cluster/tools.ts";
+import { cosignBinary, craneBinary, helmBinary, jqBinary } from "../../packages/lib/testkit/src/tools/programs.ts";
 import { type Build, exec } from "./build.ts";
 
 type Target = Pick<Build, "files" | "version" | "registry" | "plainHttp">;

@@ -1,9 +1,10 @@
 import { cpSync, existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { cached } from "@bulrush/testkit/tools/cache";
+import { goEnvironment } from "@bulrush/testkit/tools/programs";
 import { execa } from "execa";
-import { goEnvironment, goVersion } from "./kube/binaries.ts";
+import { goVersion } from "./kube/binaries.ts";
 import { REPOSITORY } from "./paths.ts";
-import { cached } from "./real-cluster/cache.ts";
 
 const GATE_SOURCE = join(REPOSITORY, "packages/agent/gate");
 export const DEBIAN_PLUGINS = "/usr/lib/cni";

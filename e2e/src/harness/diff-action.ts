@@ -12,10 +12,10 @@ import { delimiter, dirname, join } from "node:path";
 import { json } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
+import { cosignBinary } from "@bulrush/testkit/tools/programs";
 import { execa } from "execa";
 import { parse } from "yaml";
 import { REPOSITORY } from "./paths.ts";
-import { cosignBinary } from "./real-cluster/tools.ts";
 
 export const read = (...path: string[]): string => readFileSync(join(...path), "utf8");
 

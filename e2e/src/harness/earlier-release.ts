@@ -1,8 +1,8 @@
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { cached } from "@bulrush/testkit/tools/cache";
 import { execa } from "execa";
 import { REPOSITORY } from "./paths.ts";
-import { cached } from "./real-cluster/cache.ts";
 
 /** The release for upgrades and comparisons. After each release, set it to that release's commit and version. */
 export const EARLIER = { commit: "bb2439aaa020b7d3f2b8083bd23690bf456a15d2", version: "0.3.0" };

@@ -1,7 +1,7 @@
 import { join } from "node:path";
+import { REPOSITORY } from "@bulrush/testkit/tools/paths";
 
-/** Root of this checkout. */
-export const REPOSITORY: string = join(import.meta.dirname, "..", "..", "..");
+export { REPOSITORY };
 
 /** The generated CustomResourceDefinitions, with one subdirectory per API group. */
 export const CRDS: string = join(REPOSITORY, "deploy/crds");

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { progress } from "@bulrush/testkit/tools/cache";
 import { execa } from "execa";
-import { progress } from "../harness/real-cluster/cache.ts";
 import type { Cluster } from "../harness/real-cluster/cluster.ts";
 import {
   buildClusterPolicySuite,

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { STARTUP_TAINT } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
+import { progress } from "@bulrush/testkit/tools/cache";
 import type { V1Node, V1Pod } from "@kubernetes/client-node";
 import { CONTROL_PLANE } from "../harness/real-cluster/addresses.ts";
-import { progress } from "../harness/real-cluster/cache.ts";
 import type { Cluster } from "../harness/real-cluster/cluster.ts";
 import type { CniNetwork } from "../harness/real-cluster/cni.ts";
 import { CLUSTER_WAIT } from "../harness/real-cluster/deadline.ts";

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { waitFor } from "@bulrush/testkit";
+import { progress } from "@bulrush/testkit/tools/cache";
 import { EARLIER } from "../harness/earlier-release.ts";
 import { REPOSITORY } from "../harness/paths.ts";
 import { CONTROL_PLANE } from "../harness/real-cluster/addresses.ts";
-import { progress } from "../harness/real-cluster/cache.ts";
 import type { Cluster } from "../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT } from "../harness/real-cluster/deadline.ts";
 import { expectGate, expectPodsAfterReboot, hasGate, whileBulrushIsDown } from "../harness/real-cluster/gate.ts";

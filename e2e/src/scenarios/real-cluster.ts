@@ -5,7 +5,7 @@
  * one of the shorter {@link STAGES}.
  */
 import assert from "node:assert/strict";
-import { progress } from "../harness/real-cluster/cache.ts";
+import { progress } from "@bulrush/testkit/tools/cache";
 import type { Cluster } from "../harness/real-cluster/cluster.ts";
 import { expectReadiness } from "../harness/real-cluster/gate.ts";
 import { followGuide, USE_CTL } from "../harness/real-cluster/guide.ts";

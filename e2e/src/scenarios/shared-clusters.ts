@@ -2,7 +2,7 @@
  * The short forms of five scenarios on two clusters, for CI. Starting a cluster and installing Bulrush take as long as
  * most short forms. Each part starts from the state that the previous one leaves, so their order matters.
  */
-import { progress } from "../harness/real-cluster/cache.ts";
+import { progress } from "@bulrush/testkit/tools/cache";
 import type { Cluster } from "../harness/real-cluster/cluster.ts";
 import { followGuide } from "../harness/real-cluster/guide.ts";
 import { addNodes, skipWithoutRoot } from "../harness/real-cluster/install.ts";

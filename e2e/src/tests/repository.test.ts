@@ -5,10 +5,10 @@ import { existsSync, globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
+import { condaPackage } from "@bulrush/testkit/tools/programs";
 import { execa } from "execa";
 import { parse } from "yaml";
 import { REPOSITORY } from "../harness/paths.ts";
-import { condaPackage } from "../harness/real-cluster/tools.ts";
 
 const read = (path: string): string => readFileSync(join(REPOSITORY, path), "utf8");
 const find = (...patterns: string[]): string[] => globSync(patterns, { cwd: REPOSITORY });

@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { accessSync, constants, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
+import { goEnvironment } from "@bulrush/testkit/tools/programs";
 import { execa } from "execa";
 import { REPOSITORY } from "../paths.ts";
 
@@ -28,11 +29,6 @@ export const BUILD_FLAGS: readonly string[] = [
     "-X k8s.io/component-base/version.gitMinor=36",
   ].join(" ")}`,
 ];
-
-/** Returns the environment for `go` commands. It overrides the machine's GOFLAGS and disables cgo. */
-export function goEnvironment(): NodeJS.ProcessEnv {
-  return { ...process.env, CGO_ENABLED: "0", GOFLAGS: "-buildvcs=false -mod=readonly", GOWORK: "off" };
-}
 
 /** The path of each built binary. */
 export type KubeBinaries = Readonly<Record<KubeProgram, string>>;

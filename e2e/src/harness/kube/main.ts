@@ -2,15 +2,9 @@
 import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { tryLock, waitFor } from "@bulrush/testkit";
+import { goEnvironment } from "@bulrush/testkit/tools/programs";
 import { execa } from "execa";
-import {
-  binariesIn,
-  BUILD_FLAGS,
-  goEnvironment,
-  KUBE_PROGRAMS,
-  kubeCacheDirectory,
-  TOOLS_DIRECTORY,
-} from "./binaries.ts";
+import { binariesIn, BUILD_FLAGS, KUBE_PROGRAMS, kubeCacheDirectory, TOOLS_DIRECTORY } from "./binaries.ts";
 
 const TIMEOUT_MS = 20 * 60_000;
 const PROGRESS_MS = 20_000;

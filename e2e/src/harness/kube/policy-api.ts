@@ -1,6 +1,7 @@
 import { join } from "node:path";
+import { goEnvironment } from "@bulrush/testkit/tools/programs";
 import { execa } from "execa";
-import { goEnvironment, TOOLS_DIRECTORY } from "./binaries.ts";
+import { TOOLS_DIRECTORY } from "./binaries.ts";
 
 /** Directory of the Go module that pins the version of sigs.k8s.io/network-policy-api. */
 export const POLICY_API_MODULE: string = join(TOOLS_DIRECTORY, "cluster-policy");

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { cached } from "@bulrush/testkit/tools/cache";
+import { goEnvironment } from "@bulrush/testkit/tools/programs";
 import { execa } from "execa";
-import { goEnvironment } from "../kube/binaries.ts";
 import { POLICY_API_MODULE, policyApiDirectory } from "../kube/policy-api.ts";
-import { cached } from "./cache.ts";
 import type { Cluster } from "./cluster.ts";
 import { AGNHOST_IMAGE } from "./images.ts";
 

@@ -1,7 +1,7 @@
 /** Test steps for the CNI gate with the real container runtime. */
 import assert from "node:assert/strict";
 import { waitFor } from "@bulrush/testkit";
-import { progress } from "./cache.ts";
+import { progress } from "@bulrush/testkit/tools/cache";
 import type { Cluster } from "./cluster.ts";
 import { CLUSTER_WAIT } from "./deadline.ts";
 import { waitForRollout } from "./install.ts";

@@ -1,8 +1,8 @@
 /** Runs the commands of the user guides on a real cluster, to verify that they work as documented. */
 import assert from "node:assert/strict";
 import { waitFor } from "@bulrush/testkit";
+import { progress } from "@bulrush/testkit/tools/cache";
 import { execa } from "execa";
-import { progress } from "./cache.ts";
 import type { Cluster } from "./cluster.ts";
 import { CLUSTER_WAIT } from "./deadline.ts";
 import { REGISTRY } from "./images.ts";

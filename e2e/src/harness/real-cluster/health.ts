@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { waitFor } from "@bulrush/testkit";
-import { progress } from "./cache.ts";
+import { progress } from "@bulrush/testkit/tools/cache";
 import type { Cluster } from "./cluster.ts";
 import { CLUSTER_WAIT } from "./deadline.ts";
 import { BULRUSH_PODS } from "./install.ts";

@@ -1,13 +1,14 @@
 /** Checks that `helm test` fails, with the cause, on a cluster whose Bulrush pods are all ready. */
 import assert from "node:assert/strict";
 import { waitFor } from "@bulrush/testkit";
+import { progress } from "@bulrush/testkit/tools/cache";
+import { helmBinary } from "@bulrush/testkit/tools/programs";
 import { REPOSITORY } from "../paths.ts";
-import { progress } from "./cache.ts";
 import type { Cluster } from "./cluster.ts";
 import { CLUSTER_WAIT } from "./deadline.ts";
 import { waitForRollout } from "./install.ts";
 import { quote } from "./sandbox.ts";
-import { helm3Binary, helmBinary } from "./tools.ts";
+import { helm3Binary } from "./tools.ts";
 
 const BROKEN_CNI = { cniVersion: "0.4.0", name: "broken", plugins: [{ type: "no-such-plugin" }] };
 const BROKEN_CNI_FILE = "/etc/cni/net.d/00-broken.conflist";

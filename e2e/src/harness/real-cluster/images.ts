@@ -7,7 +7,6 @@ import {
   globSync,
   mkdirSync,
   readdirSync,
-  readFileSync,
   realpathSync,
   rmSync,
   statSync,
@@ -15,13 +14,13 @@ import {
   writeFileSync,
 } from "node:fs";
 import { writeFile } from "node:fs/promises";
-import { dirname, join, matchesGlob } from "node:path";
+import { join } from "node:path";
 import { programVersion } from "@bulrush/base/version";
+import { readBuildContext, writeBuildContext } from "@bulrush/testkit/tools/build-context";
+import { CACHE, cached, progress, withLock } from "@bulrush/testkit/tools/cache";
 import { execa } from "execa";
-import { CACHE, cached, progress, withLock } from "./cache.ts";
 import { corednsBinary, runtimePackages } from "./tools.ts";
 import { EARLIER, extractEarlierCommit } from "../earlier-release.ts";
-import { REPOSITORY } from "../paths.ts";
 
 /** Value for the Helm chart's `image.repository`. The images are preloaded on the nodes and never pulled. */
 export const REGISTRY = "registry.example.com/bulrush";
@@ -34,7 +33,6 @@ export const COREDNS_IMAGE = "registry.example.com/coredns:1";
 /** The image name that the Kubernetes NetworkPolicy suite uses. */
 export const AGNHOST_IMAGE = "registry.k8s.io/e2e-test-images/agnhost:2.63.0";
 
-const DOCKERFILE = join(REPOSITORY, "deploy/docker/Dockerfile");
 const CA_BUNDLE = "/etc/ssl/certs/ca-certificates.crt";
 const MAX_IMAGE_STORES = 3;
 /** Maximum number of images in buildah's layer cache before the cache is reset. Each build adds about 15. */
@@ -131,30 +129,6 @@ function builderDirectory(): Promise<string> {
     await buildBusybox(builder);
     await buildBaseImages(builder);
   });
-}
-
-/** Reads the Docker build context into memory, keyed by path, so that the hash and the build see the same contents. */
-export function readBuildContext(): Map<string, Buffer> {
-  const ignored = readFileSync(`${DOCKERFILE}.dockerignore`, "utf8").trim().split("\n");
-  const files = new Map<string, Buffer>();
-  const visit = (directory: string): void => {
-    for (const entry of readdirSync(join(REPOSITORY, directory), { withFileTypes: true })) {
-      const path = join(directory, entry.name);
-      if (ignored.some((pattern) => matchesGlob(path, pattern))) continue;
-      if (entry.isDirectory()) visit(path);
-      else if (entry.isFile()) files.set(path, readFileSync(join(REPOSITORY, path)));
-    }
-  };
-  visit("");
-  return files.set("Dockerfile", readFileSync(DOCKERFILE));
-}
-
-/** Writes the result of {@link readBuildContext} into `directory`. */
-export function writeBuildContext(files: ReadonlyMap<string, Buffer>, directory: string): void {
-  for (const [path, contents] of files) {
-    mkdirSync(dirname(join(directory, path)), { recursive: true });
-    writeFileSync(join(directory, path), contents);
-  }
 }
 
 async function buildTarget(builder: string, context: string, target: string): Promise<void> {

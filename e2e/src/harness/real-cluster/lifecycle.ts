@@ -5,8 +5,8 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { waitFor } from "@bulrush/testkit";
+import { progress } from "@bulrush/testkit/tools/cache";
 import { REPOSITORY } from "../paths.ts";
-import { progress } from "./cache.ts";
 import type { Cluster } from "./cluster.ts";
 import { DNS_PODS } from "./coredns.ts";
 import { CLUSTER_WAIT, DEADLINE_SECONDS } from "./deadline.ts";

@@ -1,5 +1,5 @@
 /** `npm run cluster -- [NETWORK]`: runs a two-node cluster, with our images loaded, until it is interrupted. */
-import { progress } from "./cache.ts";
+import { progress } from "@bulrush/testkit/tools/cache";
 import { CNI_NETWORKS } from "./cni.ts";
 import { REGISTRY } from "./images.ts";
 import { keepRunning, withCluster } from "./with-cluster.ts";

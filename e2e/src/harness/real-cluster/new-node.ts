@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { STARTUP_TAINT } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
+import { progress } from "@bulrush/testkit/tools/cache";
 import { CONTROL_PLANE } from "./addresses.ts";
-import { progress } from "./cache.ts";
 import type { Cluster } from "./cluster.ts";
 import { CLUSTER_WAIT } from "./deadline.ts";
 import { addNodes, type Network } from "./install.ts";

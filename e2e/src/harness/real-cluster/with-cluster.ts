@@ -2,7 +2,7 @@ import { globSync, mkdtempSync } from "node:fs";
 import { cp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { progress } from "./cache.ts";
+import { progress } from "@bulrush/testkit/tools/cache";
 import { Cluster } from "./cluster.ts";
 import type { ControlPlaneOptions } from "./control-plane.ts";
 import { buildImageStore } from "./images.ts";

@@ -8,8 +8,8 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { tempDirectory, waitFor } from "@bulrush/testkit";
+import { cached } from "@bulrush/testkit/tools/cache";
 import { execa } from "execa";
-import { cached } from "../real-cluster/cache.ts";
 import { buildInitramfs, machineOptions, quote } from "./guest.ts";
 import { type GuestKernel, guestKernel } from "./kernel.ts";
 

@@ -2,8 +2,8 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@bulrush/base";
+import { cached, withLock } from "@bulrush/testkit/tools/cache";
 import { execa } from "execa";
-import { cached, withLock } from "../real-cluster/cache.ts";
 import { unpackDebianPackages } from "../real-cluster/tools.ts";
 
 /** The newer of Debian 12's two kernels. Its default is Linux 6.1. */

@@ -5,11 +5,12 @@
  */
 import { dirname, join } from "node:path";
 import { messageOf } from "@bulrush/base";
+import { CACHE, progress } from "@bulrush/testkit/tools/cache";
+import { nfpmBinary } from "@bulrush/testkit/tools/programs";
 import { execa } from "execa";
 import { BUNDLE_VARIABLE, buildBundle } from "../bundle.ts";
 import { REPOSITORY } from "../paths.ts";
-import { CACHE, progress } from "../real-cluster/cache.ts";
-import { corednsBinary, firstPacketPrograms, nfpmBinary } from "../real-cluster/tools.ts";
+import { corednsBinary, firstPacketPrograms } from "../real-cluster/tools.ts";
 import { debianDisk } from "./debian-guest.ts";
 import { quote, runInGuest } from "./guest.ts";
 import { guestKernel } from "./kernel.ts";

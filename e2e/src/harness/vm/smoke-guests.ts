@@ -4,10 +4,10 @@
  */
 import { join } from "node:path";
 import { tempDirectory } from "@bulrush/testkit";
+import { progress } from "@bulrush/testkit/tools/cache";
 import { execa } from "execa";
 import { BUNDLE_VARIABLE } from "../bundle.ts";
 import { REPOSITORY } from "../paths.ts";
-import { progress } from "../real-cluster/cache.ts";
 import { runInGuest } from "./guest.ts";
 import { type Architecture, type DebianSystem, unpackSystem } from "./kernel.ts";
 

@@ -1,7 +1,7 @@
 /** Adopts policy in the namespaces around the shop, whose services must also work for clients that do not exist yet. */
 import assert from "node:assert/strict";
 import { waitFor } from "@bulrush/testkit";
-import { progress } from "../../harness/real-cluster/cache.ts";
+import { progress } from "@bulrush/testkit/tools/cache";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { bulrushctl } from "../mistakes/clients.ts";

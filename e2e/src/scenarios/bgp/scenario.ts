@@ -7,9 +7,9 @@
  * range that equals the LAN.
  */
 import { join } from "node:path";
+import { progress } from "@bulrush/testkit/tools/cache";
 import { execa } from "execa";
 import { PID_NAMESPACE } from "../../harness/lab/enter.ts";
-import { progress } from "../../harness/real-cluster/cache.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { followGuide } from "../../harness/real-cluster/guide.ts";
 import { installChart, skipWithoutRoot } from "../../harness/real-cluster/install.ts";

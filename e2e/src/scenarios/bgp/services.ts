@@ -1,7 +1,7 @@
 /** The pods `web-1` and `web-2`, their Service with `externalTrafficPolicy: Local`, and the traffic from outside. */
 import { waitFor } from "@bulrush/testkit";
+import { progress } from "@bulrush/testkit/tools/cache";
 import { type DualStack, SERVICE_CIDRS } from "../../harness/real-cluster/addresses.ts";
-import { progress } from "../../harness/real-cluster/cache.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { followGuide } from "../../harness/real-cluster/guide.ts";

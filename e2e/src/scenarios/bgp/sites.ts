@@ -3,8 +3,8 @@
  * network, mount and PID namespaces. Its argument is the directory of FRR's unpacked packages.
  */
 import assert from "node:assert/strict";
+import { progress } from "@bulrush/testkit/tools/cache";
 import { prepareLab } from "../../harness/lab/enter.ts";
-import { progress } from "../../harness/real-cluster/cache.ts";
 import { calico } from "../../harness/resources.ts";
 import { BgpSite } from "./site.ts";
 

@@ -1,7 +1,7 @@
 /** Deploys the chart as Argo CD does: `helm template` without access to the cluster, and `kubectl apply` in phases. */
 import assert from "node:assert/strict";
+import { progress } from "@bulrush/testkit/tools/cache";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
-import { progress } from "../../harness/real-cluster/cache.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { REGISTRY } from "../../harness/real-cluster/images.ts";
 import { BULRUSH_PODS, waitForRollout } from "../../harness/real-cluster/install.ts";

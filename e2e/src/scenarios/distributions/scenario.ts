@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { waitFor } from "@bulrush/testkit";
-import { progress } from "../../harness/real-cluster/cache.ts";
+import { progress } from "@bulrush/testkit/tools/cache";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { expectGate, expectReadiness, hasGate } from "../../harness/real-cluster/gate.ts";

@@ -6,8 +6,8 @@
  */
 import assert from "node:assert/strict";
 import { waitFor } from "@bulrush/testkit";
+import { progress } from "@bulrush/testkit/tools/cache";
 import { CLUSTER_DNS, CONTROL_PLANE } from "../../harness/real-cluster/addresses.ts";
-import { progress } from "../../harness/real-cluster/cache.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { addNodes, installChart, type Network, skipWithoutRoot } from "../../harness/real-cluster/install.ts";

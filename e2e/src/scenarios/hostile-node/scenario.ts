@@ -10,7 +10,7 @@
  * Root on a node can send any source address through its own tunnel. That residual risk is not checked.
  */
 import { messageOf } from "@bulrush/base";
-import { progress } from "../../harness/real-cluster/cache.ts";
+import { progress } from "@bulrush/testkit/tools/cache";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { type Network, skipWithoutRoot } from "../../harness/real-cluster/install.ts";
 import { withCluster } from "../../harness/real-cluster/with-cluster.ts";

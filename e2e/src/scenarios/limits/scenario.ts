@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { runCli } from "@bulrush/ctl/testing";
+import { helmBinary } from "@bulrush/testkit/tools/programs";
 import { LabNetwork } from "../../harness/lab/network.ts";
-import { helm3Binary, helmBinary } from "../../harness/real-cluster/tools.ts";
+import { helm3Binary } from "../../harness/real-cluster/tools.ts";
 import { LimitsFixture } from "./fixture.ts";
 import { checkGrowth } from "./growth.ts";
 import { TunedFleet } from "./tuned-fleet.ts";

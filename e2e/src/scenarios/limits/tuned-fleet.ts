@@ -5,11 +5,11 @@ import type { FleetView, LimitSettings, ReplicaReport } from "@bulrush/proto/adm
 import { type SyncClient, tlsFromParameters } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
 import { waitFor } from "@bulrush/testkit";
+import { helmBinary } from "@bulrush/testkit/tools/programs";
 import { execa } from "execa";
 import { TyphaReplicas } from "./typha-replicas.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import type { KubeServer } from "../../harness/kube/kube-server.ts";
-import { helmBinary } from "../../harness/real-cluster/tools.ts";
 import { CHART, containerOf, envOf } from "../../tests/deploy/chart.ts";
 import { sliceOf } from "./fixture.ts";
 

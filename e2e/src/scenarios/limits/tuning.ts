@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { setTimeout as delay } from "node:timers/promises";
 import { type LimitsData, parseLimits } from "@bulrush/fleet";
 import type { LimitForecast } from "@bulrush/proto/admin";
-import { helmBinary } from "../../harness/real-cluster/tools.ts";
+import { helmBinary } from "@bulrush/testkit/tools/programs";
 import { HELM_VERSIONS } from "../../tests/deploy/chart.ts";
 import type { ScenarioFigures, ScenarioOptions } from "../scenario.ts";
 import { CONFIG_MAP, type TunedFleet } from "./tuned-fleet.ts";

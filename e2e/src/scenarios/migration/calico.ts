@@ -4,9 +4,9 @@
  */
 import { existsSync, realpathSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { progress } from "@bulrush/testkit/tools/cache";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { POD_CIDRS } from "../../harness/real-cluster/addresses.ts";
-import { progress } from "../../harness/real-cluster/cache.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { DEADLINE_SECONDS } from "../../harness/real-cluster/deadline.ts";
 import { TYPHA_IMAGE } from "../../harness/real-cluster/images.ts";

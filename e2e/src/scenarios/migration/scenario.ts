@@ -7,8 +7,8 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { waitFor } from "@bulrush/testkit";
+import { progress } from "@bulrush/testkit/tools/cache";
 import { execa } from "execa";
-import { progress } from "../../harness/real-cluster/cache.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { expectPodsAfterReboot, hasGate } from "../../harness/real-cluster/gate.ts";

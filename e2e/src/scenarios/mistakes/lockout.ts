@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { must } from "@bulrush/base";
 import { waitFor } from "@bulrush/testkit";
-import { progress } from "../../harness/real-cluster/cache.ts";
+import { progress } from "@bulrush/testkit/tools/cache";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { calico } from "../../harness/resources.ts";

@@ -8,7 +8,7 @@
  * open to everyone. The full form also fails if it misses a timing target, and is inconclusive on a busy machine.
  */
 import assert from "node:assert/strict";
-import { progress } from "../../harness/real-cluster/cache.ts";
+import { progress } from "@bulrush/testkit/tools/cache";
 import {
   addNodes,
   install,

@@ -3,7 +3,7 @@ import { globSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:
 import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitFor } from "@bulrush/testkit";
-import { progress } from "../../harness/real-cluster/cache.ts";
+import { progress } from "@bulrush/testkit/tools/cache";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import type { ClusterNode } from "../../harness/real-cluster/node.ts";

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { appendFileSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { join, relative } from "node:path";
+import { progress } from "@bulrush/testkit/tools/cache";
+import { cosignBinary, craneBinary, syftBinary } from "@bulrush/testkit/tools/programs";
 import { execa } from "execa";
 import { REPOSITORY } from "../../harness/paths.ts";
-import { progress } from "../../harness/real-cluster/cache.ts";
-import { cosignBinary, craneBinary, syftBinary } from "../../harness/real-cluster/tools.ts";
 import { type Architecture, generateKeys, type Release } from "./build.ts";
 import { RELEASE_REGISTRY } from "./registry.ts";
 

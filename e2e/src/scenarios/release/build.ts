@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { programVersion } from "@bulrush/base/version";
+import { cached, progress } from "@bulrush/testkit/tools/cache";
+import { cosignBinary, craneBinary, helmBinary } from "@bulrush/testkit/tools/programs";
 import { execa } from "execa";
 import { EARLIER, extractEarlierCommit } from "../../harness/earlier-release.ts";
-import { cached, progress } from "../../harness/real-cluster/cache.ts";
 import { offlineRelease } from "../../harness/real-cluster/images.ts";
-import { cosignBinary, craneBinary, helmBinary } from "../../harness/real-cluster/tools.ts";
 import { RELEASE_REGISTRY } from "./registry.ts";
 
 /** The images that the upgrade runs. A release may have more. */

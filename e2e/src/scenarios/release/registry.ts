@@ -5,9 +5,9 @@ import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { waitFor } from "@bulrush/testkit";
+import { craneBinary } from "@bulrush/testkit/tools/programs";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
-import { craneBinary } from "../../harness/real-cluster/tools.ts";
 
 const HOST = "127.0.0.1";
 /** Fixed, because the cached chart of the earlier release names its registry. */

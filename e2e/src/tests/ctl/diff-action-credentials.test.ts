@@ -4,8 +4,8 @@ import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
+import { helmBinary } from "@bulrush/testkit/tools/programs";
 import { MAIN, read, runAction, startGitHub, TOKEN } from "../../harness/diff-action.ts";
-import { helmBinary } from "../../harness/real-cluster/tools.ts";
 
 test("no process has the job's credentials during a render, and no program comes from the pull request", async (t) => {
   const loot = tempDirectory();

@@ -4,10 +4,10 @@ import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
+import { condaPackage, helmBinary } from "@bulrush/testkit/tools/programs";
 import { parse } from "yaml";
 import { type Files, MAIN, read, runAction, startGitHub } from "../../harness/diff-action.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
-import { condaPackage, helmBinary } from "../../harness/real-cluster/tools.ts";
 
 const helm = async (): Promise<string> => dirname(await helmBinary());
 const kustomize = () => condaPackage("kustomize", "5.8.1");

@@ -7,9 +7,10 @@ import { before, describe, test } from "node:test";
 import { readRepository } from "@bulrush/analysis/repository";
 import { FOUND_BY_KUBECTL, runCli, writeKubectlDirectory } from "@bulrush/ctl/testing";
 import { tempDirectory } from "@bulrush/testkit";
+import { helmBinary } from "@bulrush/testkit/tools/programs";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
-import { helmBinary, kubectlBinary } from "../../harness/real-cluster/tools.ts";
+import { kubectlBinary } from "../../harness/real-cluster/tools.ts";
 import { expectOutput, readStep } from "../../harness/shell-blocks.ts";
 
 const EXAMPLE = join(REPOSITORY, "deploy/examples/shop");

@@ -2,15 +2,15 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
+import { template } from "@bulrush/testkit/tools/helm";
+import { CHART, DEPLOY } from "@bulrush/testkit/tools/paths";
+import { helmBinary } from "@bulrush/testkit/tools/programs";
 import type { V1Container, V1PodSpec } from "@kubernetes/client-node";
-import { execa } from "execa";
 import { parseAllDocuments } from "yaml";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
-import { helm3Binary, helmBinary } from "../../harness/real-cluster/tools.ts";
-import { REPOSITORY } from "../../harness/paths.ts";
+import { helm3Binary } from "../../harness/real-cluster/tools.ts";
 
-export const DEPLOY: string = join(REPOSITORY, "deploy");
-export const CHART: string = join(DEPLOY, "helm", "bulrush");
+export { CHART, DEPLOY, template };
 
 /** The names of the chart's files for distributions, GitOps and hardening. */
 export const VALUES_FILES: readonly string[] = readdirSync(join(CHART, "values"));
@@ -36,16 +36,6 @@ export const VARIANTS: Readonly<Record<string, readonly string[]>> = {
   ],
   WireGuard: ["--set=agent.wireguard=true,crds.apiGroup=crd.projectcalico.org/v1"],
 };
-
-/** Returns the output of `helm template`, by default for kube-system. Rejects with execa's error if Helm fails. */
-export async function template(
-  args: readonly string[],
-  helm: () => Promise<string> = helmBinary,
-  chart: string = CHART,
-): Promise<string> {
-  const defaults = ["--namespace=kube-system", "--kube-version=1.30.0"];
-  return (await execa(await helm(), ["template", "bulrush", chart, ...defaults, ...args])).stdout;
-}
 
 /** Returns the chart's rendered objects, including hooks and the DaemonSet that the cleanup hook creates. */
 export async function render(args: readonly string[] = [], helm?: () => Promise<string>): Promise<KubeObject[]> {

@@ -4,6 +4,7 @@ import { globSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { before, test } from "node:test";
 import { freePorts, tempDirectory, waitFor } from "@bulrush/testkit";
+import { readBuildContext } from "@bulrush/testkit/tools/build-context";
 import { execa } from "execa";
 import { buildBundle } from "../../harness/bundle.ts";
 import { citedPage } from "../../harness/cited-page.ts";
@@ -11,7 +12,6 @@ import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { Program } from "../../harness/program.ts";
-import { readBuildContext } from "../../harness/real-cluster/images.ts";
 
 const TEST_PATH = /\b(testkit|testing|bench|fake|fixtures?|harness|scripted|fast-check)\b|\.test\.ts$/;
 const VERSION = "9.8.7-rc.1";

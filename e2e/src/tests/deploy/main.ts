@@ -2,8 +2,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { programVersion } from "@bulrush/base/version";
+import { plainManifests } from "@bulrush/testkit/tools/plain-manifests";
 import { CHART } from "./chart.ts";
-import { plainManifests } from "./plain-manifests.ts";
 
 const metadata = join(CHART, "Chart.yaml");
 writeFileSync(

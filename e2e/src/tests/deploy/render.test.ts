@@ -6,12 +6,14 @@ import { describe, test } from "node:test";
 import { programVersion } from "@bulrush/base/version";
 import { FELIX_TABLE, loadConfig } from "@bulrush/config";
 import { MANAGER_TABLE } from "@bulrush/manager/testing";
+import { plainManifests } from "@bulrush/testkit/tools/plain-manifests";
+import { helmBinary } from "@bulrush/testkit/tools/programs";
 import { TYPHA_TABLE } from "@bulrush/typha/testing";
 import type { V1ObjectMeta, V1PolicyRule } from "@kubernetes/client-node";
 import { execa } from "execa";
 import { parse } from "yaml";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
-import { helmBinary, prometheusBinaries } from "../../harness/real-cluster/tools.ts";
+import { prometheusBinaries } from "../../harness/real-cluster/tools.ts";
 import { assertUsableCertificates, keyPairOf, webhookOf } from "./certificates.ts";
 import {
   CHART,
@@ -30,7 +32,6 @@ import {
   VALUES_FILES,
   VARIANTS,
 } from "./chart.ts";
-import { plainManifests } from "./plain-manifests.ts";
 
 const BAD_VALUES: readonly (readonly [setting: string, field: RegExp])[] = [
   ["netwroking.enabled=true", /netwroking/],

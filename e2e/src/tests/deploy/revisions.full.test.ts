@@ -7,13 +7,14 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
+import { helmBinary } from "@bulrush/testkit/tools/programs";
 import { execa } from "execa";
 import { earlierBundle, EARLIER } from "../../harness/earlier-release.ts";
 import { kubeBinaries, skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
-import { helm3Binary, helmBinary, kubectlBinary, kubernetesDirectory } from "../../harness/real-cluster/tools.ts";
+import { helm3Binary, kubectlBinary, kubernetesDirectory } from "../../harness/real-cluster/tools.ts";
 import { CHART, find, parseObjects, render } from "./chart.ts";
 import { runHook, withHooks } from "./run-hook.ts";
 

@@ -2,12 +2,13 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, afterEach, before, describe, test } from "node:test";
+import { helmBinary } from "@bulrush/testkit/tools/programs";
 import { execa } from "execa";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { CRDS } from "../../harness/paths.ts";
-import { helmBinary, kubectlBinary } from "../../harness/real-cluster/tools.ts";
+import { kubectlBinary } from "../../harness/real-cluster/tools.ts";
 import { CHART, containerOf, envOf, parseObjects, podsOf } from "./chart.ts";
 import { runHook } from "./run-hook.ts";
 

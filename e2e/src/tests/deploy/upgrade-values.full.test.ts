@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, afterEach, before, describe, test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
+import { helmBinary } from "@bulrush/testkit/tools/programs";
 import { execa } from "execa";
 import { EARLIER } from "../../harness/earlier-release.ts";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
-import { helmBinary } from "../../harness/real-cluster/tools.ts";
 import { CHART, containerOf, envOf, parseObjects } from "./chart.ts";
 
 const CONSENT = "--set=admissionPolicies.mirrorPodConsent=true";

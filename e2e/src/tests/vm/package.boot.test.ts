@@ -10,10 +10,10 @@ import { createServer } from "node:http";
 import { basename, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { kernelTests, tempDirectory, waitFor } from "@bulrush/testkit";
+import { progress } from "@bulrush/testkit/tools/cache";
 import { execa } from "execa";
 import { buildBundle } from "../../harness/bundle.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
-import { progress } from "../../harness/real-cluster/cache.ts";
 import { expectOutput, readStep } from "../../harness/shell-blocks.ts";
 import { bootDebian, type DebianGuest, GUEST, HOST_ADDRESS } from "../../harness/vm/debian-guest.ts";
 

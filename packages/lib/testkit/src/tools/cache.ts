@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { tryLock } from "@bulrush/testkit";
+import { tryLock } from "../lock.ts";
 
 /** Tools and images live outside the checkout, so that a fresh clone reuses them. */
 export const CACHE: string = join(process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache"), "bulrush-e2e");

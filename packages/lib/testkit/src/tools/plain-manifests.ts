@@ -1,6 +1,7 @@
 import { join } from "node:path";
-import { helmBinary } from "../../harness/real-cluster/tools.ts";
-import { CHART, DEPLOY, template } from "./chart.ts";
+import { template } from "./helm.ts";
+import { CHART, DEPLOY } from "./paths.ts";
+import { helmBinary } from "./programs.ts";
 
 const HEADER = '# Generated from deploy/helm/bulrush by "npm run generate:manifests". Do not edit.\n';
 /** Includes the annotation for which `bulrushctl status` would recommend a Helm command. */
