@@ -3,10 +3,12 @@ import { test } from "node:test";
 import { ManualClock } from "@bulrush/testkit";
 import { RestoreDetector } from "./restore-detector.ts";
 import { PROBE_INTERVAL_MS } from "./timing.ts";
+import { WatchTrust } from "./watch-trust.ts";
 
 /** Creates the detector of a silent watch at revision 100, on a datastore that is at revision `current`. */
-function setUp(current: string): { detector: RestoreDetector; clock: ManualClock; ended: () => number } {
+function setUp(current: string) {
   const clock = new ManualClock();
+  const trust = new WatchTrust();
   let ended = 0;
   const detector: RestoreDetector = new RestoreDetector({
     kind: "Tier",
@@ -17,12 +19,13 @@ function setUp(current: string): { detector: RestoreDetector; clock: ManualClock
       endWatch: () => void ended++,
       onProbed() {},
     },
+    trust,
     peers: () => [detector],
     clock,
     logger: undefined,
     signal: new AbortController().signal,
   });
-  return { detector, clock, ended: () => ended };
+  return { detector, trust, clock, ended: () => ended };
 }
 
 test("asks for a list only if the datastore's revision has gone back", async () => {
@@ -31,10 +34,10 @@ test("asks for a list only if the datastore's revision has gone back", async () 
     ["100", false],
     ["opaque", false],
   ] as const) {
-    const { detector, clock, ended } = setUp(current);
+    const { detector, trust, clock, ended } = setUp(current);
     void detector.keepProbing();
     await clock.advance(PROBE_INTERVAL_MS + 1);
-    assert.deepEqual([detector.needsList, ended()], [isRestored, Number(isRestored)], current);
+    assert.deepEqual([trust.needsList, ended()], [isRestored, Number(isRestored)], current);
   }
 });
 
@@ -47,17 +50,17 @@ test("admits a client whose revision the datastore has not reached", async () =>
 });
 
 test("a client that caused a list in vain causes no other until the connection is lost", async () => {
-  const { detector, clock, ended } = setUp("300");
+  const { detector, trust, clock, ended } = setUp("300");
   const sinceMs = clock.monotonicMs();
   detector.verifyRevision([200n], sinceMs);
   await clock.advance(1);
   detector.verifyRevision([200n], sinceMs);
-  assert.deepEqual([ended(), detector.isCheckingWatch], [1, true]);
-  detector.onListed();
-  assert.equal(detector.judgeWatch(false), false);
+  assert.deepEqual([ended(), trust.isCheckingWatch], [1, true]);
+  trust.onListed();
+  assert.equal(trust.judgeWatch(false), false);
   detector.verifyRevision([200n], sinceMs);
   assert.equal(ended(), 1);
-  detector.onDisconnected();
+  trust.onDisconnected();
   detector.verifyRevision([200n], sinceMs);
-  assert.deepEqual([ended(), detector.judgeWatch(true)], [2, true]);
+  assert.deepEqual([ended(), trust.judgeWatch(true)], [2, true]);
 });

@@ -10,6 +10,7 @@ import { datastoreCodeOf } from "../api/errors.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
 import { MIN_PROBE_INTERVAL_MS, PROBE_INTERVAL_MS, PROBE_TIMEOUT_MS } from "./timing.ts";
 import type { WatchLoop } from "./watch-loop.ts";
+import type { WatchTrust } from "./watch-trust.ts";
 
 interface RestoreDetectorOptions {
   readonly kind: DatastoreKind;
@@ -17,6 +18,7 @@ interface RestoreDetectorOptions {
   readonly isDispensable: boolean;
   readonly driver: Pick<DatastoreDriver, "type" | "probe">;
   readonly loop: WatchLoop;
+  readonly trust: Pick<WatchTrust, "needsList" | "requireList" | "doubtWatch">;
   /** Returns the detectors of all kinds of the driver, including this one. */
   readonly peers: () => readonly RestoreDetector[];
   readonly clock: Clock;
@@ -25,57 +27,15 @@ interface RestoreDetectorOptions {
   readonly signal: AbortSignal;
 }
 
-/**
- * Decides when one kind must be listed again because its watch cannot be trusted.
- *
- * Invariants: `needsList` stays true until a list has completed or was forbidden. At most one probe is in flight. Clients
- * are untrusted, so after a list that one of them caused in vain, none can cause another until the datastore
- * connection is lost.
- */
+/** Probes the revision of one kind, and ends a watch that it proves or suspects to be stale. At most one probe is in flight. */
 export class RestoreDetector {
   readonly #options: RestoreDetectorOptions;
-  #needsList = false;
   /** The datastore's revision, from a consistent read that began at monotonic time `atMs`. */
   #probed: { readonly atMs: number; readonly revision: Revision } | undefined;
   #nextProbeMs = -Infinity;
-  /** Tracks the list that runs when a client is ahead of a silent watch. It was `unfounded` if it found no change. */
-  #doubt: "none" | "listing" | "unfounded" = "none";
 
   constructor(options: RestoreDetectorOptions) {
     this.#options = options;
-  }
-
-  /** True if the datastore may have been restored or rebuilt since the last complete list. */
-  get needsList(): boolean {
-    return this.#needsList;
-  }
-
-  /** True from the moment that a client is found ahead of a silent watch until the list has completed. */
-  get isCheckingWatch(): boolean {
-    return this.#doubt === "listing";
-  }
-
-  /** Records that the next watch must not resume. */
-  requireList(): void {
-    this.#needsList = true;
-  }
-
-  /** Records that the next response may come from a restored or rebuilt datastore. */
-  onDisconnected(): void {
-    this.#needsList = true;
-    this.#doubt = "none";
-  }
-
-  /** Records that the kind has been listed, or may not be. */
-  onListed(): void {
-    this.#needsList = false;
-  }
-
-  /** Takes whether a complete list has changed anything. Returns true if that proves the previous watch stale. */
-  judgeWatch(hasChanged: boolean): boolean {
-    if (this.#doubt !== "listing") return false;
-    this.#doubt = hasChanged ? "none" : "unfounded";
-    return hasChanged;
   }
 
   /**
@@ -89,17 +49,16 @@ export class RestoreDetector {
    * @param sinceMs The monotonic time at which the client reported the revision.
    */
   verifyRevision(revision: Revision, sinceMs: number): boolean {
-    const { kind, logger, loop } = this.#options;
+    const { kind, logger, loop, trust } = this.#options;
     if (this.#probed === undefined || this.#probed.atMs < sinceMs) {
       void this.#probe();
       return false;
     }
-    if (isOlder(this.#probed.revision, revision)) return !this.#needsList;
+    if (isOlder(this.#probed.revision, revision)) return !trust.needsList;
     const { revision: reached, silentSinceMs = Infinity } = loop.position();
     const isSilent = silentSinceMs < sinceMs && isOlder(reached, revision);
-    if (isSilent && this.#doubt === "none") {
+    if (isSilent && trust.doubtWatch()) {
       logger?.info("A client is ahead of a silent watch; listing again", { kind });
-      this.#doubt = "listing";
       this.#listAgain();
     }
     return false;
@@ -161,7 +120,7 @@ export class RestoreDetector {
   }
 
   #listAgain(): void {
-    this.#needsList = true;
+    this.#options.trust.requireList();
     this.#options.loop.endWatch();
   }
 }

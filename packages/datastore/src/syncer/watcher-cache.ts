@@ -20,6 +20,7 @@ import {
   WATCH_POLL_INTERVAL_MS,
 } from "./timing.ts";
 import type { WatchLoop, WatchPosition } from "./watch-loop.ts";
+import { WatchTrust } from "./watch-trust.ts";
 
 interface WatcherCacheOptions {
   readonly kind: DatastoreKind;
@@ -96,7 +97,8 @@ function watchFrom(revision: string): WatchState {
  * | watch | A list succeeded, or a watch ended and can resume | Watch |
  *
  * A watch never resumes across a lost connection. A restored datastore has the same identity and may already have
- * passed the watch's revision, so only a list can reveal the restore. {@link RestoreDetector} says when one is due.
+ * passed the watch's revision, so only a list can reveal the restore. {@link WatchTrust} says when one is due,
+ * and {@link RestoreDetector} finds the restores that leave the connection intact.
  *
  * Invariants:
  * - Keys that a list did not include are deleted only after a complete list.
@@ -111,6 +113,7 @@ export class WatcherCache {
   readonly #options: WatcherCacheOptions;
   readonly #outputs = new Set<KindOutput>();
   readonly #queue: KindQueue;
+  readonly #trust = new WatchTrust();
   readonly #abort = new AbortController();
   #running: Promise<void> | undefined;
   /** Ends the wait for an output that is not blocked. */
@@ -143,7 +146,8 @@ export class WatcherCache {
       throttled: () => options.queue.backlogs().flatMap((backlog) => (backlog.kind === kind ? backlog.revision : [])),
     });
     const peers = (): RestoreDetector[] => options.peers.map(({ restores }) => restores);
-    this.restores = new RestoreDetector({ ...options, loop: this.#watchLoop(), peers, signal: this.#abort.signal });
+    const loop = this.#watchLoop();
+    this.restores = new RestoreDetector({ ...options, loop, trust: this.#trust, peers, signal: this.#abort.signal });
     // Returns the highest cost among the outputs. Each has its own clients, so their costs do not add up.
     const applyToOutputs = (revision: string, apply: (output: KindOutput) => number): number => {
       this.progress.onApplied(revision);
@@ -288,7 +292,7 @@ export class WatcherCache {
   /** Keeps the items of a dispensable kind that may not be listed, and lets the other kinds be in sync. */
   async #onListForbidden(error: unknown): Promise<State> {
     this.#onResponse();
-    this.restores.onListed();
+    this.#trust.onListed();
     this.health.isStale = false;
     this.health.fail(`Cannot list: ${messageOf(error)}`, "DATASTORE_UNAUTHORIZED");
     await this.#setStatus("in-sync");
@@ -308,14 +312,14 @@ export class WatcherCache {
     if (code === "DATASTORE_EXPIRED") this.#onResponse();
     const isConnected = this.#checkConnection();
     this.health.fail(`Cannot list: ${messageOf(error)}`, code);
-    if (DISCONTINUITIES.has(code)) this.restores.onDisconnected();
+    if (DISCONTINUITIES.has(code)) this.#trust.onDisconnected();
     return state.type === "verify" && OUTAGES.has(code) && isConnected ? state : { type: "retry" };
   }
 
   async #startResync(): Promise<void> {
     this.progress.onListStarted();
     if (this.#status === "wait-for-ready") await this.#setStatus("resync");
-    for (const output of this.#outputs) output.startResync(this.restores.needsList);
+    for (const output of this.#outputs) output.startResync(this.#trust.needsList);
   }
 
   /**
@@ -324,14 +328,14 @@ export class WatcherCache {
    * @param missing An explanation, set if the list is empty because the server does not serve the resource kind.
    */
   async #finishResync(state: ListState, revision: string, missing: string | undefined): Promise<void> {
-    this.restores.onListed();
+    this.#trust.onListed();
     let hasDeletedKeys = false;
     for (const output of this.#outputs) {
       const hasDeleted = output.finishResync(revision);
       hasDeletedKeys ||= hasDeleted;
     }
     const hasChanged = this.progress.onListFinished(missing === undefined ? revision : undefined);
-    if (this.restores.judgeWatch(hasChanged || hasDeletedKeys))
+    if (this.#trust.judgeWatch(hasChanged || hasDeletedKeys))
       this.#onWatchError(new DatastoreError("the watch has missed changes", { code: "DATASTORE_TIMEOUT" }));
     // A kind that cannot be watched has no stale watch.
     if (revision === "") this.health.isStale = false;
@@ -348,7 +352,7 @@ export class WatcherCache {
 
   async #watch(state: WatchState): Promise<State> {
     const { signal } = this.#abort;
-    if (this.restores.isCheckingWatch) return VERIFY;
+    if (this.#trust.isCheckingWatch) return VERIFY;
     const opening = new AbortController();
     this.#opening = opening;
     const request = this.#request(AbortSignal.any([signal, opening.signal]));
@@ -363,13 +367,13 @@ export class WatcherCache {
     }
     try {
       if (signal.aborted) return state;
-      if (this.#isRelistDue) this.restores.requireList();
+      if (this.#isRelistDue) this.#trust.requireList();
       this.#isRelistDue = false;
-      if (this.restores.needsList) return VERIFY;
+      if (this.#trust.needsList) return VERIFY;
       this.#stream = stream;
       const next = await this.#readStream(state, stream);
-      if (stream.wasDisconnected?.()) this.restores.onDisconnected();
-      return this.restores.needsList && next.type === "watch" ? VERIFY : next;
+      if (stream.wasDisconnected?.()) this.#trust.onDisconnected();
+      return this.#trust.needsList && next.type === "watch" ? VERIFY : next;
     } finally {
       this.#stream = undefined;
       stream.close();
@@ -383,7 +387,7 @@ export class WatcherCache {
       return { type: "poll" };
     }
     this.#onWatchError(error);
-    if (DISCONTINUITIES.has(code)) this.restores.onDisconnected();
+    if (DISCONTINUITIES.has(code)) this.#trust.onDisconnected();
     // While watches hang, only lists keep the kind up to date.
     if (code === "DATASTORE_TIMEOUT") return VERIFY;
     if (code === "DATASTORE_EXPIRED" || code === "DATASTORE_REVISION_TOO_LARGE") return RELIST;
@@ -420,7 +424,7 @@ export class WatcherCache {
     } catch (error) {
       return signal.aborted ? state : this.#onStreamError(state, error);
     }
-    if (!this.restores.needsList && !stream.wasDisconnected?.()) this.health.onWatchWorks();
+    if (!this.#trust.needsList && !stream.wasDisconnected?.()) this.health.onWatchWorks();
     const isShort = state === initial && !signal.aborted && clock.monotonicMs() - startMs < SHORT_WATCH_MS;
     return isShort ? this.#onShortWatch(state) : state;
   }
@@ -461,7 +465,7 @@ export class WatcherCache {
     const code = datastoreCodeOf(error);
     this.#onWatchError(error);
     if (code === "DATASTORE_TIMEOUT") this.health.timeouts++;
-    if (code === "DATASTORE_REVISION_TOO_LARGE") this.restores.requireList();
+    if (code === "DATASTORE_REVISION_TOO_LARGE") this.#trust.requireList();
     const errors = state.errors + 1;
     return code === "DATASTORE_EXPIRED" || errors >= MAX_ERRORS_PER_REVISION ? RELIST : { ...state, errors };
   }
