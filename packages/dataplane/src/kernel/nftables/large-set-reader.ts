@@ -94,3 +94,6 @@ function* largeSetsOf(tables: readonly DesiredTable[]): Generator<readonly [Desi
   for (const table of tables)
     for (const set of table.liveSets()) if (set.size >= LARGE_SET_ELEMENTS) yield [set, table];
 }
+
+/** Makes `NftConnection.readTable()` skip the elements of every set. */
+export const withoutElements = (): ReadonlySet<string> => new Set();

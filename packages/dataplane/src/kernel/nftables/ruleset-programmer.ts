@@ -1,34 +1,13 @@
-import { CodedError, type CpuClock, messageOf, sleep } from "@bulrush/base";
-import {
-  NFT_ERROR_CODES,
-  type NftConnection,
-  NftError,
-  type NftOperation,
-  type TableReadback,
-  type TableRef,
-  type TableState,
-  Transaction,
-} from "@bulrush/nftables";
+import { CodedError, messageOf } from "@bulrush/base";
+import { type TableReadback, type TableRef, type TableState, Transaction } from "@bulrush/nftables";
 import type { DriftItem } from "../../api/drift-report.ts";
-import { DataplaneError } from "../../api/errors.ts";
-import type { Log } from "../../api/handle.ts";
-import type { DataplaneCounters } from "../../api/status.ts";
 import type { DesiredTable } from "./desired-table.ts";
-import type { DriftWatch } from "./drift-watch.ts";
+import { GapDetector, type GapOptions } from "./gap-detector.ts";
 import { planCreation, planEmptying, planSync, planUpdate } from "./keep-hooks.ts";
-import { type DifferingSets, LargeSetReader, readWithoutLargeSets } from "./large-set-reader.ts";
-import { chainKey, type ObjectKey, setKey } from "./references.ts";
-import { isUnfiltered, objectKey, rulesetDrift } from "./ruleset-drift.ts";
-import { splitTransaction } from "./split-transaction.ts";
-import {
-  activatesTable,
-  enablesDomainUpdates,
-  runInStages,
-  stageDomainSet,
-  stageIntervalSets,
-  stageLargeSets,
-  stageTableActivation,
-} from "./stage-transaction.ts";
+import { type DifferingSets, LargeSetReader, readWithoutLargeSets, withoutElements } from "./large-set-reader.ts";
+import { failuresIn, rejectedObjects } from "./rejected-objects.ts";
+import { objectKey, rulesetDrift } from "./ruleset-drift.ts";
+import { stageDomainSet, stageIntervalSets, stageLargeSets, stageTableActivation } from "./stage-transaction.ts";
 import {
   isLive,
   planActivation,
@@ -39,69 +18,13 @@ import {
   standbyName,
   standbyOf,
 } from "./table-swap.ts";
+import { type RunnerOptions, TransactionRunner } from "./transaction-runner.ts";
+import { type Disposal, type RetryOptions, WriteRetrier } from "./write-retrier.ts";
 
-/** The maximum number of attempts to write the nftables ruleset in one `apply()` call. */
-const MAX_ATTEMPTS = 10;
-/** The attempt number from which a failing ruleset write rebuilds the nftables tables from scratch. */
-const REBUILD_FROM_ATTEMPT = 7;
-/** The attempt number from which a rebuild deletes the old tables, because they may be impossible to read or empty. */
-const DELETE_FROM_ATTEMPT = 9;
-/**
- * The number of failed nftables writes after which kernel drift is ruled out as the cause. Later attempts omit the
- * parts of the ruleset that the kernel rejects.
- */
-const SKIP_FROM_ATTEMPT = 3;
-const INITIAL_BACKOFF_MS = 1;
-/**
- * The largest transaction that runs with notifications on. The kernel allocates a page for each change. The limit covers
- * the dozens of pods that a slow agent applies at once, because a read-back would put that agent further behind.
- */
-const MAX_OBSERVED_CHANGES = 5000;
-/** The fallback socket buffer size: net.core.wmem_default on most kernels. */
-const SMALLEST_BUFFER_BYTES = 212_992;
-
-/** The treatment of a table that another replaces. Deleting needs no read-back, but drops all queued packets. */
-type Disposal = "empty" | "delete";
-
-export interface ProgrammerOptions {
-  readonly nft: NftConnection;
-  readonly clock: CpuClock;
+export interface ProgrammerOptions extends GapOptions, RetryOptions, RunnerOptions {
   readonly tables: readonly DesiredTable[];
-  readonly counters: DataplaneCounters;
-  /** Aborts the backoff between nftables write attempts. `apply()` then throws the signal's reason. */
-  readonly signal: AbortSignal;
-  /**
-   * Watches for nftables changes by other processes. It is paused during Bulrush's own writes, because change
-   * notifications slow writes down.
-   */
-  readonly watch?: DriftWatch;
-  /** Called before drift is repaired. Returns true if the drift may have let packets bypass policy. */
-  readonly causesGap?: (items: readonly DriftItem[]) => boolean;
-  /**
-   * Called when packets may have bypassed policy. Returns operations to include in the write that restores the rules.
-   */
-  readonly onGap?: () => readonly NftOperation[];
-  /**
-   * Called when the domain name set may be empty or may have missed changes: after a table has begun to receive them,
-   * and after a repair. A table that replaces another starts to filter only after this call. A table that was
-   * dormant starts to filter just before the call, and denies resolved addresses until its set has been filled.
-   */
-  readonly onDomainSetWritable?: () => void;
-  /**
-   * Returns true for tables that enforce policy. If such a table is missing at startup, packets may have bypassed
-   * policy. Without this callback, no table is checked at startup.
-   */
-  readonly enforcesPolicy?: (table: DesiredTable) => boolean;
   /** A table that only observes packets. It is skipped for whatever reason the kernel keeps rejecting it. */
   readonly expendable?: DesiredTable;
-  /** Returns true if another program's rules enforce the same policy. Then a table missing at startup is not a gap. */
-  readonly hasOtherEnforcer?: () => boolean;
-  /**
-   * Called once, before the first write. Returns true if this host has never enforced policy. Then a table that does
-   * not exist at startup is not a gap.
-   */
-  readonly recordFirstInstall?: () => boolean;
-  readonly log: Log;
 }
 
 /**
@@ -119,28 +42,26 @@ export interface ProgrammerOptions {
  * last two attempts.
  *
  * After three failed attempts, rejected chains switch to their fail-closed fallback rules if they have any, and
- * a rejected expendable table is skipped until restart.
+ * a rejected expendable table is skipped until restart. write-retrier.ts counts the attempts, and gap-detector.ts
+ * decides whether packets may have bypassed policy.
  *
  * A failed transaction changes nothing. New large, interval or domain name sets are written first and tables are
- * deleted last (stage-transaction.ts), and an oversized transaction is split (split-transaction.ts). These sequences are
- * safe to interrupt.
+ * deleted last (stage-transaction.ts), and an oversized transaction is split (transaction-runner.ts). These sequences
+ * are safe to interrupt.
  *
  * Invariant: while `#inSync` is false, every write is planned from a read-back or rebuilds the tables.
  */
 export class RulesetProgrammer {
   readonly #options: ProgrammerOptions;
   readonly #largeSets: LargeSetReader;
+  readonly #gaps: GapDetector;
+  readonly #runner: TransactionRunner;
+  readonly #retrier: WriteRetrier;
   #tables: readonly DesiredTable[];
   #inSync = false;
   #hasApplied = false;
-  /** Undefined until the first `apply()`. */
-  #isFirstInstall: boolean | undefined;
   #refreshDue = false;
   #hasSkippedRefresh = false;
-  /** True if packets may be bypassing policy and the write that restores the rules has not succeeded yet. */
-  #hasGap = false;
-  /** The maximum size of each part of a split transaction. Reset once the ruleset is written. */
-  #budgetBytes: number | undefined;
   /** False once it is certain that no interrupted rebuild has left a temporary (standby) table in the kernel. */
   #mayHaveStandby = true;
 
@@ -148,6 +69,15 @@ export class RulesetProgrammer {
     this.#options = options;
     this.#largeSets = new LargeSetReader(options.nft, options.clock);
     this.#tables = options.tables;
+    this.#gaps = new GapDetector(options);
+    this.#runner = new TransactionRunner(options);
+    this.#retrier = new WriteRetrier(options, {
+      attempt: (rebuild) => this.#write(rebuild),
+      onFailure: () => {
+        this.#inSync = false;
+      },
+      omitRejected: (error, isRebuild) => this.#omitRejected(error, isRebuild),
+    });
   }
 
   /** Returns false if the table was never passed in, or is skipped because the kernel keeps rejecting it. */
@@ -178,62 +108,33 @@ export class RulesetProgrammer {
    * @throws DataplaneError DATAPLANE_PROGRAM if every attempt fails.
    */
   async apply(): Promise<void> {
-    this.#isFirstInstall ??= this.#options.recordFirstInstall?.() === true;
+    this.#gaps.start();
     if (this.#inSync) {
-      await this.#program();
+      await this.#retrier.run();
       await this.#refresh();
-    } else await this.#program();
+    } else await this.#retrier.run();
     this.#refreshDue = false;
   }
 
-  async #program(): Promise<void> {
-    let backoffMs = INITIAL_BACKOFF_MS;
-    for (let attempt = 1; ; attempt++) {
-      try {
-        const shouldRebuild = attempt >= REBUILD_FROM_ATTEMPT;
-        const recovery = this.#inSync || shouldRebuild ? undefined : this.#planRecovery();
-        if (recovery !== undefined) this.#detectDriftGap(recovery.plan, recovery.pendingKeys);
-        if (shouldRebuild) this.#rebuild(attempt >= DELETE_FROM_ATTEMPT ? "delete" : "empty");
-        else this.#run(recovery?.plan ?? this.#planChanges());
-        if (recovery !== undefined) this.#afterResync(recovery.plan, recovery.pendingKeys);
-        for (const table of this.#tables) table.markApplied();
-        this.#inSync = true;
-        this.#hasGap = false;
-        this.#hasApplied = true;
-        // Only a read-back finds the standby copies of tables that are no longer needed.
-        if (recovery !== undefined) this.#mayHaveStandby = false;
-        this.#budgetBytes = undefined;
-        return;
-      } catch (error) {
-        if (!(error instanceof CodedError)) throw error;
-        this.#inSync = false;
-        this.#options.counters.applyFailures++;
-        this.#options.log("warn", "Failed to apply nftables transaction", {
-          attempt,
-          error: error.message,
-          ...error.data,
-        });
-        if (attempt >= SKIP_FROM_ATTEMPT) {
-          this.#skipExpendable(error);
-          for (const table of this.#tables)
-            table.failClosed(rejectedObjects(error, table, attempt >= REBUILD_FROM_ATTEMPT));
-        }
-        if (attempt === MAX_ATTEMPTS)
-          throw new DataplaneError(
-            `Failed to apply nftables transaction after ${MAX_ATTEMPTS} attempts: ${error.message}`,
-            {
-              code: "DATAPLANE_PROGRAM",
-              op: "Apply nftables transaction",
-              cause: error,
-            },
-          );
-        // If the nftables transaction is too large for the socket buffer, skip ahead to rebuilding the table. An
-        // incremental retry would be just as large, whereas a rebuild can be split into smaller transactions.
-        if (isTooLarge(error)) attempt = Math.max(attempt, REBUILD_FROM_ATTEMPT - 1);
-      }
-      await sleep(this.#options.clock, backoffMs, this.#options.signal);
-      backoffMs *= 2;
-    }
+  /** Makes one attempt to write the ruleset. Rebuilds the tables if `rebuild` is given. */
+  #write(rebuild: Disposal | undefined): void {
+    const recovery = this.#inSync || rebuild !== undefined ? undefined : this.#planRecovery();
+    if (recovery !== undefined && this.#hasApplied) this.#gaps.checkRepair(recovery.plan, recovery.pendingKeys);
+    if (rebuild !== undefined) this.#rebuild(rebuild);
+    else this.#run(recovery?.plan ?? this.#planChanges());
+    if (recovery !== undefined) this.#afterResync(recovery.plan, recovery.pendingKeys);
+    for (const table of this.#tables) table.markApplied();
+    this.#inSync = true;
+    this.#gaps.close();
+    this.#hasApplied = true;
+    // Only a read-back finds the standby copies of tables that are no longer needed.
+    if (recovery !== undefined) this.#mayHaveStandby = false;
+    this.#runner.resetBudget();
+  }
+
+  #omitRejected(error: CodedError, isRebuild: boolean): void {
+    this.#skipExpendable(error);
+    for (const table of this.#tables) table.failClosed(rejectedObjects(error, table, isRebuild));
   }
 
   /** Stops programming the expendable table if it alone was rejected, so that it does not block the policy tables. */
@@ -265,13 +166,13 @@ export class RulesetProgrammer {
       return;
     }
     try {
-      this.#detectDriftGap(plan, new Set());
+      this.#gaps.checkRepair(plan, new Set());
       this.#run(plan);
       this.#afterResync(plan, new Set());
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
       this.#inSync = false;
-      await this.#program();
+      await this.#retrier.run();
     }
   }
 
@@ -281,6 +182,11 @@ export class RulesetProgrammer {
    */
   inspect(): readonly DriftItem[] {
     return rulesetDrift(this.#planFromKernel()).items;
+  }
+
+  /** Runs a transaction on another watched table, which must not count as an external change. Throws an NftError. */
+  runOwn(transaction: Transaction): void {
+    this.#runner.runOwn(transaction);
   }
 
   #planChanges(): Transaction {
@@ -324,8 +230,7 @@ export class RulesetProgrammer {
       }
       this.#options.counters.nftReads++;
       const desired = table.state();
-      if (!this.#hasApplied && this.#options.enforcesPolicy?.(table) === true && isUnfiltered(desired, actual))
-        this.#detectStartupGap(table, actual);
+      if (!this.#hasApplied) this.#gaps.checkStartup(table, desired, actual);
       transaction.append(planSync(desired, actual));
     }
     this.#planStandbyCleanup(transaction);
@@ -339,8 +244,8 @@ export class RulesetProgrammer {
    */
   #rebuild(disposal: Disposal): void {
     const { nft } = this.#options;
-    const gapOperations = this.#gapOperations();
-    if (!gapOperations.isEmpty) this.#runOne(gapOperations);
+    const gapOperations = this.#gaps.operations();
+    if (!gapOperations.isEmpty) this.#runner.runOne(gapOperations);
     const obsolete = this.#tables.filter((table) => !table.shouldExist && table.difference() !== undefined);
     const desired = this.#tables.filter((table) => table.shouldExist).map((table) => table.state());
     const standby = desired.map(standbyOf);
@@ -374,17 +279,17 @@ export class RulesetProgrammer {
 
   /** Fills the tables `to`, which must be missing or empty, and lets them replace the tables `from` without a gap. */
   #switch(to: readonly TableState[], from: readonly TableRef[], disposal: Disposal): void {
-    this.#runOrSplit(planWithoutBaseChains(to));
-    for (const part of stageDomainSet(planActivation(to))) this.#runOne(part);
+    this.#runner.runOrSplit(planWithoutBaseChains(to));
+    for (const part of stageDomainSet(planActivation(to))) this.#runner.runOne(part);
     this.#dispose(from, disposal);
   }
 
   #dispose(tables: readonly TableRef[], disposal: Disposal): void {
-    if (disposal === "delete") return this.#runOrSplit(planDeletion(tables));
+    if (disposal === "delete") return this.#runner.runOrSplit(planDeletion(tables));
     this.#deactivate(tables);
     const transaction = new Transaction();
     for (const table of this.#readExisting(tables)) transaction.append(planEmptying(table));
-    this.#runOrSplit(transaction);
+    this.#runner.runOrSplit(transaction);
   }
 
   /** Empties the base chains of tables whose replacements are active. Afterward, no packet uses the tables. */
@@ -394,21 +299,13 @@ export class RulesetProgrammer {
     if (live.length === 0) return;
     // A packet that passed a replacement before it had rules must still meet the old rules.
     nft.waitForPackets();
-    this.#runOne(planDeactivation(live));
+    this.#runner.runOne(planDeactivation(live));
     // A packet that is within the old rules must still find their sets and maps.
     nft.waitForPackets();
   }
 
   #readExisting(tables: readonly TableRef[]): TableReadback[] {
     return tables.flatMap(({ family, name }) => this.#options.nft.readTable(family, name, withoutElements) ?? []);
-  }
-
-  #detectStartupGap(table: DesiredTable, actual: TableReadback | undefined): void {
-    // `inspect()` can run before the first `apply()`, which reads the tables again.
-    if (this.#isFirstInstall === undefined || (this.#isFirstInstall && actual === undefined)) return;
-    const standby = this.#options.nft.readTable(table.family, standbyName(table.name), withoutElements);
-    const isEnforced = (standby !== undefined && isLive(standby)) || this.#options.hasOtherEnforcer?.() === true;
-    if (!isEnforced) this.#hasGap = true;
   }
 
   /**
@@ -426,92 +323,13 @@ export class RulesetProgrammer {
     if (recreatesIntervalSet(transaction)) this.#rebuild(this.#hasApplied ? "empty" : "delete");
     else {
       const [first = new Transaction(), ...others] = stageTableActivation(transaction);
-      const parts = [this.#gapOperations().append(first), ...others]
+      const parts = [this.#gaps.operations().append(first), ...others]
         .flatMap(stageLargeSets)
         .flatMap(stageIntervalSets)
         .flatMap(stageDomainSet);
-      for (const part of parts) this.#runOrSplit(part);
+      for (const part of parts) this.#runner.runOrSplit(part);
     }
-    this.#hasGap = false;
-  }
-
-  /**
-   * Returns the extra nftables operations to commit when repairing a ruleset that may have let packets bypass policy.
-   * Returns an empty transaction if policy was enforced throughout.
-   */
-  #gapOperations(): Transaction {
-    const transaction = new Transaction();
-    if (this.#hasGap) for (const operation of this.#options.onGap?.() ?? []) transaction.push(operation);
-    return transaction;
-  }
-
-  /** Runs a transaction, splitting it if it exceeds the socket buffer. */
-  #runOrSplit(transaction: Transaction): void {
-    if (transaction.isEmpty) return;
-    try {
-      this.#runOne(transaction);
-    } catch (error) {
-      if (!isTooLarge(error)) throw error;
-      this.#runInParts(transaction, error);
-    }
-  }
-
-  #runInParts(transaction: Transaction, tooLarge: NftError): void {
-    const limit = tooLarge.data["limit"];
-    this.#budgetBytes ??= typeof limit === "number" ? limit : SMALLEST_BUFFER_BYTES;
-    const parts = splitTransaction(transaction, this.#budgetBytes);
-    if (parts.length <= 1) throw tooLarge;
-    try {
-      for (const part of parts) this.#runOne(part);
-    } catch (error) {
-      // Earlier parts of the split transaction are already committed. The next attempt uses smaller parts.
-      if (isTooLarge(error)) this.#budgetBytes /= 2;
-      throw error;
-    }
-  }
-
-  #runOne(transaction: Transaction): void {
-    const { nft, watch } = this.#options;
-    runInStages(nft, transaction, (part) => {
-      if (watch === undefined) nft.run(part);
-      else this.#runUnwatched(part, watch);
-      this.#options.counters.nftTransactions++;
-      const isWritableNow = part.operations.some(enablesDomainUpdates) || part.operations.some(activatesTable);
-      if (isWritableNow) this.#options.onDomainSetWritable?.();
-    });
-  }
-
-  /** Runs a transaction on another watched table, which must not count as an external change. Throws an NftError. */
-  runOwn(transaction: Transaction): void {
-    const { nft, watch } = this.#options;
-    if (watch === undefined) nft.run(transaction);
-    else this.#runUnwatched(transaction, watch);
-  }
-
-  /**
-   * Runs a transaction while the drift watch is paused, and then tells the watch what other processes changed meanwhile.
-   * For a large transaction, only the ruleset's generation number is affordable, which names no table.
-   */
-  #runUnwatched(transaction: Transaction, watch: DriftWatch): void {
-    const { nft } = this.#options;
-    const run = (): void => {
-      watch.pause();
-      try {
-        nft.run(transaction);
-      } finally {
-        watch.resume();
-      }
-    };
-    if (countChanges(transaction) <= MAX_OBSERVED_CHANGES) return watch.onMissedChanges(nft.changesDuring(run));
-    const before = nft.generation();
-    run();
-    if (nft.generation() - before > 1) watch.onMissedChanges(undefined);
-  }
-
-  #detectDriftGap(repair: Transaction, pendingKeys: ReadonlySet<string>): void {
-    if (!this.#hasApplied || repair.isEmpty) return;
-    const { items } = rulesetDrift(repair, pendingKeys);
-    this.#hasGap ||= items.length > 0 && this.#options.causesGap?.(items) === true;
+    this.#gaps.close();
   }
 
   /** Follows each successful write that was planned from a read-back: the first one, and each repair. */
@@ -534,45 +352,4 @@ export class RulesetProgrammer {
     const names = items.slice(0, 20).map(({ kind, name, state }) => `${kind} ${name} ${state}`);
     this.#options.log("warn", "Repaired nftables objects that another process changed", { objects: names });
   }
-}
-
-const withoutElements = (): ReadonlySet<string> => new Set();
-
-/** Estimates the objects and elements that a transaction changes. A deleted table may hold any number. */
-function countChanges({ operations }: Transaction): number {
-  let count = 0;
-  for (const operation of operations) {
-    if (operation.kind === "delete-table") return Infinity;
-    count += "elements" in operation ? operation.elements.length : 1;
-  }
-  return count;
-}
-
-function isTooLarge(error: unknown): error is NftError {
-  return error instanceof NftError && error.code === NFT_ERROR_CODES.tooLarge;
-}
-
-/** Returns the table's chains and sets whose contents the kernel rejected, each with the reason. */
-function rejectedObjects(error: CodedError, table: DesiredTable, isRebuild: boolean): Map<ObjectKey, string> {
-  const reasons = new Map<ObjectKey, string>();
-  for (const { errnoName, operation } of failuresIn(table, error)) {
-    const [kind, , , name = ""] = operation.split(" ");
-    // If the kernel rejected the table itself, do not report any of its chains or sets as rejected.
-    if (kind === "add-table") return new Map();
-    // ENOENT usually means that another process has just deleted an nftables object. While a table is rebuilt from
-    // scratch, it means that a kernel module is missing.
-    if (errnoName === "ENOENT" && !isRebuild) continue;
-    const reason = `The kernel rejected ${operation}: ${errnoName}`;
-    if (kind === "add-rule") reasons.set(chainKey(name), reason);
-    else if (kind === "add-set" || kind === "add-elements") reasons.set(setKey(name), reason);
-  }
-  return reasons;
-}
-
-/** Returns the rejected operations on a table or its standby copy, such as "add-chain arp calico-arp cali-OUTPUT". */
-function failuresIn(table: DesiredTable, error: CodedError): NftError["failures"] {
-  return (error instanceof NftError ? error.failures : []).filter(({ operation }) => {
-    const [, family, name] = operation.split(" ");
-    return family === table.family && (name === table.name || name === standbyName(table.name));
-  });
 }
