@@ -12,7 +12,7 @@ import { openNftConnection } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import { NO_ACCEPT_RULES, planAcceptRules } from "../features/iptables/accept-rules.ts";
 import { readSharedTable } from "../features/iptables/shared-table.ts";
-import { POD_BRIDGE_OPTIONS } from "../features/pod-discovery/pod-attachments.ts";
+import { POD_BRIDGE_OPTIONS } from "../features/pod-discovery/pod-bridges.ts";
 import { planBandwidth, IFB_DEVICE_PREFIX, ifbDeviceName } from "../features/qos/bandwidth-plan.ts";
 import { BIRD_PROTOCOL, hasOwnProtocol, OWN_PROTOCOL } from "../features/routes/route-ownership.ts";
 import { IPIP_DEVICE, isWorkloadInterface, VXLAN_DEVICE } from "../kernel/interface-names.ts";
