@@ -19,7 +19,7 @@ import {
   type PodName,
 } from "../harness/lab/dns-lab.ts";
 import { isInsideLab, labSignal, prepareLab, runInsideLab } from "../harness/lab/enter.ts";
-import { WORK_DIR } from "../harness/lab/guarded-fixture.ts";
+import { WORK_DIR } from "../harness/lab/layout.ts";
 import { corednsBinary } from "../harness/real-cluster/tools.ts";
 import { Connection, isBlocked } from "../scenarios/revocation/connection.ts";
 import { FIRST_PORTS, SERVER_PORTS, track } from "./conntrack/track.ts";

@@ -7,11 +7,11 @@ import { loadRepository } from "@bulrush/analysis/repository";
 import { type CliResult, runCli } from "@bulrush/ctl/testing";
 import { loadManifests } from "@bulrush/datastore/manifests";
 import type { Resource, Update } from "@bulrush/model";
-import { LabCluster } from "../harness/lab/cluster.ts";
+import { Lab } from "../harness/lab/lab.ts";
+import { explainFlows, type ProbedFlow, probeFlows } from "../harness/lab/pod-flows.ts";
 import { allFlows } from "../harness/lab/matrix.ts";
 import { FABRIC_ADDRESS } from "../harness/lab/network.ts";
 import { type LabPlan, planLab } from "../harness/lab/plan.ts";
-import { explainFlows, type ProbedFlow, probeFlows } from "../harness/lab/session.ts";
 import { directoryStore, type LabStore, type StoreSyncResult } from "../harness/lab/store.ts";
 import { FlowEvaluator } from "../harness/lab/verdicts.ts";
 import { UPLOAD_PORT } from "../harness/manager.ts";
@@ -59,7 +59,7 @@ export class DemoCluster {
   readonly controlPlane: DemoControlPlane;
   readonly #options: DemoClusterOptions;
   readonly #store: LabStore;
-  readonly #lab: LabCluster | undefined;
+  readonly #lab: Lab | undefined;
   readonly #tls: SyncTls;
   readonly #realNodes: string[] = [];
   readonly #simulatedAgents = new Map<string, SimulatedAgent>();
@@ -72,7 +72,7 @@ export class DemoCluster {
     store: LabStore,
     tls: SyncTls,
     controlPlane: DemoControlPlane,
-    lab?: LabCluster,
+    lab?: Lab,
   ) {
     this.#tls = tls;
     this.#options = options;
@@ -87,7 +87,7 @@ export class DemoCluster {
     const manifestDir = join(workDir, "manifests");
     mkdirSync(manifestDir, { recursive: true });
     const lab = hasKernel
-      ? await LabCluster.create({ workDir, manifestDir, openStore: () => openStore(datastore, manifestDir) })
+      ? await Lab.create({ workDir, manifestDir, openStore: () => openStore(datastore, manifestDir) })
       : undefined;
     const store = lab?.store ?? directoryStore(manifestDir);
     const tls = lab?.tls ?? issueSyncTls();

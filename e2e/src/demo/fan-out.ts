@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { must, pluralize } from "@bulrush/base";
 import { describeFlow } from "../harness/lab/matrix.ts";
-import type { ProbedFlow } from "../harness/lab/session.ts";
+import type { ProbedFlow } from "../harness/lab/pod-flows.ts";
 import { DROP_INTERVAL_SECONDS, POLL_INTERVAL_SECONDS, TIMEOUT_MS } from "./control-plane.ts";
 import type { DemoCluster } from "./demo-cluster.ts";
 import { drawLoad, isEven, isSettled, placementOf, replicaOf, type ReplicaLoad } from "./fleet-load.ts";

@@ -8,7 +8,7 @@ import { messageOf } from "@bulrush/base";
 import { buildConsole } from "@bulrush/console";
 import { isInsideLab, labProblem, labSignal, prepareLab, runInsideLab } from "../harness/lab/enter.ts";
 import { describeFlow } from "../harness/lab/matrix.ts";
-import type { ProbedFlow } from "../harness/lab/session.ts";
+import type { ProbedFlow } from "../harness/lab/pod-flows.ts";
 import { DEMO_HELP, type DemoArguments, parseDemoArguments } from "./arguments.ts";
 import { TYPHA_NAMES } from "./control-plane.ts";
 import { DemoCluster } from "./demo-cluster.ts";

@@ -11,7 +11,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import type { AddressInfo, NetConnectOpts, Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ADMIN_PORT } from "../harness/lab/cluster.ts";
+import { ADMIN_PORT } from "../harness/lab/layout.ts";
 import { MANAGER_PORT } from "../harness/manager.ts";
 import { startRelay } from "./relay.ts";
 

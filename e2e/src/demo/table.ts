@@ -1,4 +1,4 @@
-import type { ProbedFlow } from "../harness/lab/session.ts";
+import type { ProbedFlow } from "../harness/lab/pod-flows.ts";
 
 export interface TableStyle {
   readonly color: boolean;

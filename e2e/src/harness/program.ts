@@ -33,7 +33,7 @@ const PROGRAMS = {
   "bulrush-bgp": { entry: "packages/addons/bgp/bin/bulrush-bgp.ts", defaults: {} },
 } as const;
 
-interface ProgramOptions {
+export interface ProgramOptions {
   readonly args?: readonly string[];
   /** The child's environment variables. Only PATH is inherited from this process. */
   readonly env?: Env;

@@ -3,7 +3,7 @@ import { parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
 import type { ExpectedProbe } from "../harness/lab/cells.ts";
 import type { HostPlan } from "../harness/lab/plan.ts";
-import { StandaloneAgentLab } from "../harness/lab/standalone-agent.ts";
+import { Lab } from "../harness/lab/lab.ts";
 import { calico } from "../harness/resources.ts";
 import type { Scenario } from "./scenario.ts";
 
@@ -113,7 +113,7 @@ export const STEPS: readonly Step[] = [
   { name: "the endpoint is deleted", resources: [], open: "everything", egressAllowed: true },
 ];
 
-function expectations(lab: StandaloneAgentLab, { open, egressAllowed }: Step): ExpectedProbe[] {
+function expectations(lab: Lab, { open, egressAllowed }: Step): ExpectedProbe[] {
   const expected: ExpectedProbe[] = [];
   for (const peer of ["peer1", "peer2"]) {
     for (const port of TCP_PORTS) {
@@ -136,7 +136,7 @@ export const bareHost: Scenario = {
   name: "bare-host",
   summary: "A standalone agent enforces normal, untracked and pre-DNAT policy and failsafe ports on a host endpoint",
   async run({ quick, progress }) {
-    const lab = new StandaloneAgentLab(HOSTS);
+    const lab = new Lab({ typhas: 0, hosts: HOSTS });
     let probes = 0;
     const rounds = quick ? 1 : 3;
     try {
@@ -146,7 +146,7 @@ export const bareHost: Scenario = {
       }
       lab.disableForwarding();
       lab.write([]);
-      lab.start();
+      lab.startAgent();
       for (let round = 1; round <= rounds; round++) {
         for (const step of STEPS) {
           lab.write(step.resources);
@@ -160,7 +160,7 @@ export const bareHost: Scenario = {
       const last = must(STEPS[4], "a step");
       lab.write(last.resources);
       await lab.waitForVerdicts(last.name, expectations(lab, last));
-      await lab.restart();
+      await lab.restartAgent();
       await lab.waitForVerdicts("the agent was killed and restarted", expectations(lab, last));
     } finally {
       await lab.stop();

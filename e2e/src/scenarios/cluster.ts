@@ -57,14 +57,13 @@ class ClusterRun {
   /** Replaces every process while traffic flows: Typhas first, then agents. */
   async upgrade(): Promise<void> {
     const fixture = this.#fixture;
-    const lab = { cluster: fixture };
     await fixture.sync(guardedResources().filter(({ kind }) => kind !== "Node"));
-    const traffic = await startGuardedTraffic(lab);
+    const traffic = await startGuardedTraffic(fixture);
     try {
-      const before = NODES.map((host) => nftGeneration(lab, host));
+      const before = NODES.map((host) => nftGeneration(fixture, host));
       await fixture.rollTyphas();
       await fixture.waitForSync();
-      const after = NODES.map((host) => nftGeneration(lab, host));
+      const after = NODES.map((host) => nftGeneration(fixture, host));
       if (after.join() !== before.join())
         throw new Error(
           `Restarting Typha changed nftables rulesets: generations ${before.join()} became ${after.join()}`,

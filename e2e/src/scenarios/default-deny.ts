@@ -12,10 +12,9 @@ import { waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
 import { fetchFlows } from "../harness/endpoints.ts";
 import { type Cell, mismatches, probesFor } from "../harness/lab/cells.ts";
-import { ADMIN_URL, type LabCluster } from "../harness/lab/cluster.ts";
-import { WORK_DIR } from "../harness/lab/guarded-fixture.ts";
+import { Lab } from "../harness/lab/lab.ts";
+import { ADMIN_URL, WORK_DIR } from "../harness/lab/layout.ts";
 import { KubernetesStore } from "../harness/lab/kubernetes-store.ts";
-import { LabSession } from "../harness/lab/session.ts";
 import { writeManifest } from "../harness/lab/write-manifest.ts";
 import { MANAGER_PORT } from "../harness/manager.ts";
 import { USE_CTL } from "../harness/real-cluster/guide.ts";
@@ -81,7 +80,7 @@ function resources(): Resource[] {
   ];
 }
 
-async function runStep({ store }: LabCluster, step: string): Promise<string> {
+async function runStep({ store }: Lab, step: string): Promise<string> {
   const outputs: string[] = [];
   for (const block of readStep(step)) {
     const command = ["--norc", "-euo", "pipefail", "-c", `${USE_CTL}\n${WITH_ADMIN}\n${block.script}`];
@@ -93,7 +92,7 @@ async function runStep({ store }: LabCluster, step: string): Promise<string> {
 }
 
 /** Probes each call once, and also the host endpoint, which must always be reachable. */
-async function expectCalls({ network, prober }: LabCluster, open: Call[], closed: Call[] = []): Promise<void> {
+async function expectCalls({ network, prober }: Lab, open: Call[], closed: Call[] = []): Promise<void> {
   const cells = [...open, ...closed].map((each) => ({ ...each, connects: open.includes(each) }));
   const from = must(network.host("elm"), "elm").namespace;
   const to = must(parseAddress(NODES.oak), "oak's address");
@@ -104,25 +103,24 @@ async function expectCalls({ network, prober }: LabCluster, open: Call[], closed
 async function run({ progress }: ScenarioOptions): Promise<ScenarioFigures> {
   const manifestDir = join(WORK_DIR, "manifests");
   writeManifest(join(manifestDir, "cluster.json"), resources());
-  const session = await LabSession.start({
+  const lab = await Lab.start({
     workDir: WORK_DIR,
     manifestDir,
     openStore: () => KubernetesStore.start(),
     agentEnv: { FELIX_FLOWLOGSFLUSHINTERVAL: "1" },
   });
-  const { cluster } = session;
   const followGuide = (step: string): Promise<string> => {
     progress(`Guide: ${step}`);
-    return runStep(cluster, step);
+    return runStep(lab, step);
   };
   try {
-    const [{ problems }] = await Promise.all([session.refresh(), cluster.startManager()]);
+    const [{ problems }] = await Promise.all([lab.refresh(), lab.startManager()]);
     assert.deepEqual(problems, []);
-    cluster.prober.serve(must(cluster.network.host("oak"), "oak").namespace, "TCP", PORT);
+    lab.prober.serve(must(lab.network.host("oak"), "oak").namespace, "TCP", PORT);
 
     await followGuide("default-deny-stage");
-    await session.refresh();
-    await expectCalls(cluster, RECORDED);
+    await lab.refresh();
+    await expectCalls(lab, RECORDED);
     const hasBothEnds = async (): Promise<void> => {
       const { flows } = await fetchFlows(MANAGER_PORT, {});
       const answered = flows.filter(({ source, answered }) => source.kind === "workload" && answered > 0);
@@ -141,7 +139,7 @@ async function run({ progress }: ScenarioOptions): Promise<ScenarioFigures> {
     rmSync(join(WORK_DIR, "drafts", "data.yaml"));
     await followGuide("default-deny-enforce");
     const working = [...RECORDED.filter((each) => each !== QUERY), ...EXEMPT];
-    await expectCalls(cluster, working, [QUERY, ...UNWANTED]);
+    await expectCalls(lab, working, [QUERY, ...UNWANTED]);
     const listsDenial = async (): Promise<void> =>
       assert.match(await followGuide("default-deny-denials"), /shop\/web +data\/db +8080/);
     await waitFor("the denial is listed", listsDenial, WAIT);
@@ -149,13 +147,13 @@ async function run({ progress }: ScenarioOptions): Promise<ScenarioFigures> {
     await followGuide("default-deny-draft-repair");
     assert.deepEqual(readdirSync(join(WORK_DIR, "repairs")), ["data.yaml"]);
     await followGuide("default-deny-repair");
-    await expectCalls(cluster, [...working, QUERY], UNWANTED);
+    await expectCalls(lab, [...working, QUERY], UNWANTED);
     await followGuide("default-deny-confirm");
-    await session.refresh();
-    await expectCalls(cluster, [...working, QUERY], UNWANTED);
+    await lab.refresh();
+    await expectCalls(lab, [...working, QUERY], UNWANTED);
     return { allowed: working.length + 1, denied: UNWANTED.length };
   } finally {
-    await session.stop();
+    await lab.stop();
   }
 }
 

@@ -3,11 +3,11 @@ import { must } from "@bulrush/base";
 import { openRouteConnection } from "@bulrush/netlink";
 import { ADMIN_TOKEN, writeKubeconfig } from "../harness/kube/kube-files.ts";
 import { probesFor, waitForVerdicts } from "../harness/lab/cells.ts";
-import { LabCluster } from "../harness/lab/cluster.ts";
+import { Lab } from "../harness/lab/lab.ts";
+import { WORK_DIR } from "../harness/lab/layout.ts";
 import { KubernetesStore } from "../harness/lab/kubernetes-store.ts";
 import { sampleCases } from "../harness/oracles/network-policy-cases.ts";
 import { cellsOf, resourcesOf } from "../harness/oracles/network-policy-fixture.ts";
-import { WORK_DIR } from "../harness/lab/guarded-fixture.ts";
 import type { Scenario } from "./scenario.ts";
 
 /**
@@ -20,12 +20,10 @@ const QUICK_CASES = 5;
 const FULL_CASES = 64;
 
 /** Creates a test cluster whose agents watch the API server directly, without Typha. Does not start the agents. */
-async function openDirectCluster(
-  workDir: string,
-): Promise<{ readonly cluster: LabCluster; readonly store: KubernetesStore }> {
+async function openDirectCluster(workDir: string): Promise<{ readonly cluster: Lab; readonly store: KubernetesStore }> {
   const kubeconfig = join(workDir, "agent.kubeconfig");
   let opened: KubernetesStore | undefined;
-  const cluster = await LabCluster.create({
+  const cluster = await Lab.create({
     workDir,
     manifestDir: join(workDir, "manifests"),
     // The test cluster's virtual network already exists when `openStore` is called.

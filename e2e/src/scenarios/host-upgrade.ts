@@ -14,7 +14,7 @@ import { execa } from "execa";
 import { earlierBundle } from "../harness/earlier-release.ts";
 import { kubeBinaries } from "../harness/kube/binaries.ts";
 import { waitForVerdicts } from "../harness/lab/cells.ts";
-import { WORK_DIR } from "../harness/lab/guarded-fixture.ts";
+import { WORK_DIR } from "../harness/lab/layout.ts";
 import type { NetNamespace } from "../harness/lab/namespace.ts";
 import { LabNetwork } from "../harness/lab/network.ts";
 import { Prober } from "../harness/lab/prober.ts";

@@ -3,15 +3,15 @@ import { join } from "node:path";
 import { FELIX_TABLE } from "@bulrush/config";
 import { CALICO_V3, type Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
-import type { LabSession } from "../harness/lab/session.ts";
+import type { Lab } from "../harness/lab/lab.ts";
+import { WORK_DIR } from "../harness/lab/layout.ts";
 import { writeManifest } from "../harness/lab/write-manifest.ts";
 import { type FieldValue, FIELD_VALUES } from "./felix-values.ts";
 import {
   checkTraffic,
   guardedResources,
   startGuardedTraffic,
-  startGuardedSession,
-  WORK_DIR,
+  startGuardedLab,
 } from "../harness/lab/guarded-fixture.ts";
 import type { Scenario } from "./scenario.ts";
 
@@ -55,7 +55,7 @@ class AgentLog {
 }
 
 interface Fixture {
-  readonly session: LabSession;
+  readonly lab: Lab;
   readonly logs: readonly AgentLog[];
 }
 
@@ -79,7 +79,7 @@ function reloadModeOf({ parameter }: FieldValue): "none" | "live" | "graph" | "r
  * Waits until the agents have reloaded exactly the FelixConfiguration settings in `fields`. The agents must not restart
  * or rebuild their calculation graphs unnecessarily.
  */
-async function expectReload({ logs, session }: Fixture, fields: readonly FieldValue[], label: string): Promise<void> {
+async function expectReload({ logs, lab }: Fixture, fields: readonly FieldValue[], label: string): Promise<void> {
   const expected = (mode: "live" | "graph"): string[] =>
     fields.filter((field) => reloadModeOf(field) === mode).map(({ parameter }) => parameter);
   // Rebuilding the calculation graph also applies any live-reloadable settings in the same edit, so accept a setting
@@ -93,7 +93,7 @@ async function expectReload({ logs, session }: Fixture, fields: readonly FieldVa
   await waitFor(
     () => {
       pending = logs.flatMap((log) => missing(log, all(log)));
-      const dead = HOSTS.filter((host) => !session.cluster.agent(host).isRunning);
+      const dead = HOSTS.filter((host) => !lab.agent(host).isRunning);
       if (dead.length > 0) throw new Error(`${label}: the agent on ${dead.join(", ")} exited`);
       return pending.length === 0;
     },
@@ -161,9 +161,9 @@ async function checkPrecedence({ logs }: Fixture): Promise<void> {
 }
 
 /** Changes fields that require a restart and checks that both agents exit with the restart code. */
-async function expectRestart({ logs, session }: Fixture, fields: readonly FieldValue[]): Promise<void> {
+async function expectRestart({ logs, lab }: Fixture, fields: readonly FieldValue[]): Promise<void> {
   const exitCodes = new Map<string, number | undefined>();
-  for (const host of HOSTS) void session.cluster.agent(host).exited.then((code) => exitCodes.set(host, code));
+  for (const host of HOSTS) void lab.agent(host).exited.then((code) => exitCodes.set(host, code));
   for (const log of logs) log.skipToEnd();
   write(felixConfiguration("default", fields));
   await waitFor(() => exitCodes.size === HOSTS.length, { timeoutMs: WAIT_MS }).catch((error: Error) => {
@@ -180,14 +180,14 @@ export const liveConfig: Scenario = {
   name: "live-config",
   summary: "Agents apply every FelixConfiguration field as documented, without a gap in enforcement",
   async run({ quick, progress }) {
-    const session = await startGuardedSession();
-    const fixture: Fixture = { session, logs: HOSTS.map((host) => new AgentLog(host)) };
-    const pids = (): string => HOSTS.map((host) => session.cluster.agent(host).pid).join();
+    const lab = await startGuardedLab();
+    const fixture: Fixture = { lab, logs: HOSTS.map((host) => new AgentLog(host)) };
+    const pids = (): string => HOSTS.map((host) => lab.agent(host).pid).join();
     const groups = { none: 0, live: 0, graph: 0, restart: 0 };
     for (const field of FIELD_VALUES) groups[reloadModeOf(field)]++;
     try {
       const before = pids();
-      const traffic = await startGuardedTraffic(session);
+      const traffic = await startGuardedTraffic(lab);
       const live = FIELD_VALUES.filter((field) => reloadModeOf(field) === "live");
       const graph = FIELD_VALUES.filter((field) => reloadModeOf(field) === "graph");
       const restart = FIELD_VALUES.filter((field) => reloadModeOf(field) === "restart");
@@ -212,9 +212,9 @@ export const liveConfig: Scenario = {
         longestGapMs,
       };
     } catch (error) {
-      throw new Error(`${session.cluster.logs()}\n${(error as Error).message}`);
+      throw new Error(`${lab.logs()}\n${(error as Error).message}`);
     } finally {
-      await session.stop();
+      await lab.stop();
     }
   },
 };

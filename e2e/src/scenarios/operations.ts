@@ -137,7 +137,7 @@ class Operator {
   async #expectNoRulesetChange(phase: string, work: () => Promise<void>): Promise<void> {
     const fixture = this.#fixture;
     await fixture.waitForSync();
-    const generations = (): string => NODES.map((host) => nftGeneration({ cluster: fixture }, host)).join();
+    const generations = (): string => NODES.map((host) => nftGeneration(fixture, host)).join();
     const before = generations();
     await work();
     await fixture.waitForSync();
@@ -194,7 +194,7 @@ export const operations: Scenario = {
     try {
       await fixture.start(2, TYPHA_ENV);
       await fixture.sync(guardedResources());
-      traffic = await startGuardedTraffic({ cluster: fixture });
+      traffic = await startGuardedTraffic(fixture);
       const operator = new Operator(fixture, options, traffic);
       await operator.waitForPolicy();
       await operator.rotateCertificates();

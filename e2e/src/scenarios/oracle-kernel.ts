@@ -1,11 +1,11 @@
 import { join } from "node:path";
 import type { Resource } from "@bulrush/model";
 import { mismatches, probesFor } from "../harness/lab/cells.ts";
-import { LabSession } from "../harness/lab/session.ts";
+import { Lab } from "../harness/lab/lab.ts";
+import { WORK_DIR } from "../harness/lab/layout.ts";
 import { writeManifest } from "../harness/lab/write-manifest.ts";
 import { type NetworkPolicyCase, networkPolicyCases, sampleCases } from "../harness/oracles/network-policy-cases.ts";
 import { cellsOf, FIXTURE, resourcesOf } from "../harness/oracles/network-policy-fixture.ts";
-import { WORK_DIR } from "../harness/lab/guarded-fixture.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "./scenario.ts";
 
 const MANIFESTS: string = join(WORK_DIR, "manifests");
@@ -34,7 +34,7 @@ export async function runOracleCases(
     writeManifest(FILE, overlay === undefined ? resources : overlay.adapt(resources));
   };
   write(resourcesOf(FIXTURE));
-  const session = await LabSession.start({
+  const lab = await Lab.start({
     workDir: WORK_DIR,
     manifestDir: MANIFESTS,
     ...(overlay === undefined ? {} : { agentEnv: overlay.agentEnv }),
@@ -42,15 +42,15 @@ export async function runOracleCases(
   const totals = { cases: 0, steps: 0, cells: 0 };
   const failures: string[] = [];
   try {
-    await session.refresh();
+    await lab.refresh();
     overlay?.prepare();
     for (const testCase of cases) {
       for (const [i, step] of testCase.steps.entries()) {
         const resources = resourcesOf(step);
         write(resources);
-        await session.refresh();
-        const probes = probesFor(session.cluster.network, cellsOf(step), overlay?.families(resources));
-        const stepFailures = await mismatches(session.cluster.prober, probes);
+        await lab.refresh();
+        const probes = probesFor(lab.network, cellsOf(step), overlay?.families(resources));
+        const stepFailures = await mismatches(lab.prober, probes);
         totals.steps++;
         totals.cells += probes.length;
         for (const text of stepFailures) failures.push(`${testCase.title}, step ${i}: ${text}`);
@@ -60,12 +60,12 @@ export async function runOracleCases(
         options.progress(`${totals.cases} of ${cases.length} cases, ${totals.cells} probes, ${failures.length} failed`);
       if (failures.length > 0)
         throw new Error(
-          `${session.cluster.logs()}\nObserved verdicts differ from the expected verdicts:\n${failures.slice(0, 20).join("\n")}`,
+          `${lab.logs()}\nObserved verdicts differ from the expected verdicts:\n${failures.slice(0, 20).join("\n")}`,
         );
     }
     overlay?.check();
   } finally {
-    await session.stop();
+    await lab.stop();
   }
   return { ...totals, wrong: 0 };
 }

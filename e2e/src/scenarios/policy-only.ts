@@ -5,7 +5,7 @@ import { CALICO_V3, type Resource } from "@bulrush/model";
 import { openRouteConnection } from "@bulrush/netlink";
 import type { ExpectedProbe } from "../harness/lab/cells.ts";
 import { planLab } from "../harness/lab/plan.ts";
-import { StandaloneAgentLab } from "../harness/lab/standalone-agent.ts";
+import { Lab } from "../harness/lab/lab.ts";
 import type { Scenario } from "./scenario.ts";
 
 /** Route protocol and neighbor state constants from linux/rtnetlink.h and linux/neighbour.h. */
@@ -83,7 +83,7 @@ function buildResources(host: string, allowed: Pod | undefined): Resource[] {
 }
 
 class OtherCni {
-  readonly lab: StandaloneAgentLab;
+  readonly lab: Lab;
   readonly #host: string;
   readonly #prefix: string;
 
@@ -91,11 +91,15 @@ class OtherCni {
     this.#prefix = prefix;
     this.#host = `host-${prefix}`;
     const address = must(parseAddress("192.0.2.1"), "an address");
-    this.lab = new StandaloneAgentLab([{ name: this.#host, addresses: [address] }], {
-      FELIX_INTERFACEPREFIX: prefix,
-      FELIX_ROUTESYNCDISABLED: "true",
-      FELIX_ROUTEREFRESHINTERVAL: REFRESH_SECONDS,
-      FELIX_INTERFACEREFRESHINTERVAL: REFRESH_SECONDS,
+    this.lab = new Lab({
+      typhas: 0,
+      hosts: [{ name: this.#host, addresses: [address] }],
+      agentEnv: {
+        FELIX_INTERFACEPREFIX: prefix,
+        FELIX_ROUTESYNCDISABLED: "true",
+        FELIX_ROUTEREFRESHINTERVAL: REFRESH_SECONDS,
+        FELIX_INTERFACEREFRESHINTERVAL: REFRESH_SECONDS,
+      },
     });
   }
 
@@ -172,7 +176,7 @@ export const policyOnly: Scenario = {
         cni.addPods();
         const before = cni.routingState();
         cni.lab.write([]);
-        cni.lab.start();
+        cni.lab.startAgent();
         for (let round = 1; round <= (quick ? 1 : 10); round++) {
           for (const allowed of quick ? QUICK_STEPS : STEPS) {
             await cni.allowAndVerify(allowed);

@@ -6,7 +6,7 @@ import { Choices } from "@bulrush/testkit";
 import { execaSync } from "execa";
 import { programServices } from "../harness/lab/kube-proxy.ts";
 import type { Probe } from "../harness/lab/prober.ts";
-import type { LabSession } from "../harness/lab/session.ts";
+import type { Lab } from "../harness/lab/lab.ts";
 import type { FlowEvaluator } from "../harness/lab/verdicts.ts";
 import { casesOf, explainHostFlow, type HostFlow, pickHostFlow, REQUIRED_CASES } from "../harness/random/host-flows.ts";
 import { hostResources, RandomCluster } from "../harness/random/random-cluster.ts";
@@ -19,7 +19,7 @@ const FLOWS = 400;
 const MAX_EXTRA_SEEDS = 40;
 
 interface HostRun {
-  readonly session: LabSession;
+  readonly lab: Lab;
   readonly picker: FlowPicker;
   /** Makes the resources the cluster's state, and returns a new evaluator for it. */
   apply(resources: readonly Resource[]): Promise<FlowEvaluator>;
@@ -35,7 +35,7 @@ export async function compareHostFlows(
   firstSeed: number,
   count: number,
 ): Promise<Record<string, number>> {
-  await prepare(run.session);
+  await prepare(run.lab);
   const covered = new Map<string, number>();
   const missing = (): string[] => REQUIRED_CASES.filter((name) => !covered.has(name));
   const totals = { hostSeeds: 0, hostFlows: 0 };
@@ -52,7 +52,7 @@ export async function compareHostFlows(
   return totals;
 }
 
-async function prepare({ cluster: { network, prober } }: LabSession): Promise<void> {
+async function prepare({ network, prober }: Lab): Promise<void> {
   const hosts = lab.NODES.map(({ name }) => must(network.host(name), name));
   const outside = network.addHost({ name: lab.OUTSIDE.name, addresses: lab.OUTSIDE.addresses.map(addressOf) });
   for (const { namespace } of [...hosts, outside])
@@ -79,7 +79,7 @@ async function checkSeed(run: HostRun, seed: number): Promise<string[][]> {
     ...lab.randomHostResources(choices, withUntracked, withOverlay),
   ];
   const evaluator = await run.apply([...lab.serviceResources(), ...random]);
-  const { network, prober } = run.session.cluster;
+  const { network, prober } = run.lab;
   const pods = cluster.pods.map((pod) => ({ ...pod, node: must(network.pod(pod.name), pod.name).plan.host }));
   const flows = Array.from({ length: FLOWS }, () => pickHostFlow(choices, pods, { oneWay, withUntracked })).flatMap(
     (flow) => (flow === undefined ? [] : { flow, verdict: explainHostFlow(evaluator, flow) }),
@@ -98,19 +98,19 @@ async function checkSeed(run: HostRun, seed: number): Promise<string[][]> {
     };
   };
   const probed = flows.map((each) => ({ ...each, probe: probeOf(each.flow, each.verdict?.verdict === "allow") }));
-  forgetUdpFlows(run.session);
+  forgetUdpFlows(run.lab);
   const results = await prober.run(probed.map(({ probe }) => probe));
   const wrong = probed.filter(({ probe }, i) => results[i] !== probe.expect);
   if (wrong.length === 0) return flows.map(({ flow, verdict }) => casesOf(flow, verdict, withOverlay));
   throw new Error(
     [
-      run.session.cluster.logs(),
+      run.lab.logs(),
       `seed ${seed}: ${wrong.length} of ${flows.length} flows of hosts and Services differ from their verdicts`,
       ...wrong
         .slice(0, 10)
         .map(({ flow, verdict }) => `${JSON.stringify(flow.text)} (${flow.kinds.join()}) is not: ${verdict?.verdict}`),
       `first verdict: ${JSON.stringify(wrong[0]?.verdict, (name, value: unknown) => (name === "steps" ? undefined : value))}`,
-      ...trackedConnections(run.session, wrong[0]?.probe.sourcePort),
+      ...trackedConnections(run.lab, wrong[0]?.probe.sourcePort),
       "resources:",
       ...random.map((resource) => JSON.stringify(resource)),
     ].join("\n"),
@@ -121,7 +121,7 @@ async function checkSeed(run: HostRun, seed: number): Promise<string[][]> {
  * Deletes the UDP flows of earlier seeds. A tracked flow outlives the policy that allowed it, and masquerading chose its
  * source port at random, so a new probe could match it and pass.
  */
-function forgetUdpFlows({ cluster: { network } }: LabSession): void {
+function forgetUdpFlows({ network }: Lab): void {
   for (const { name } of lab.NODES) {
     const { namespace } = must(network.host(name), name);
     using conntrack = closing(namespace.run(() => openConntrack()));
@@ -130,7 +130,7 @@ function forgetUdpFlows({ cluster: { network } }: LabSession): void {
 }
 
 /** Returns each node's conntrack entries with a source port. They show whether a probe matched an earlier flow, and bypassed policy. */
-function trackedConnections({ cluster: { network } }: LabSession, port: number | undefined): string[] {
+function trackedConnections({ network }: Lab, port: number | undefined): string[] {
   return lab.NODES.flatMap(({ name }) => {
     const { namespace } = must(network.host(name), name);
     using conntrack = closing(namespace.run(() => openConntrack()));

@@ -6,13 +6,13 @@ import type { Resource } from "@bulrush/model";
 import { Choices } from "@bulrush/testkit";
 import type { FlowEvaluator } from "../harness/lab/verdicts.ts";
 import type { Probe } from "../harness/lab/prober.ts";
-import { LabSession } from "../harness/lab/session.ts";
+import { Lab } from "../harness/lab/lab.ts";
+import { WORK_DIR } from "../harness/lab/layout.ts";
 import { writeManifest } from "../harness/lab/write-manifest.ts";
 import { explainRandomFlow, createEvaluator } from "../harness/random/explain-flows.ts";
 import { guardFailures, guardResources, startGuardTraffic } from "../harness/random/guard.ts";
 import { describeRandomFlow, FlowPicker, type RandomFlow } from "../harness/random/random-flows.ts";
 import { hostResources, RandomCluster } from "../harness/random/random-cluster.ts";
-import { WORK_DIR } from "../harness/lab/guarded-fixture.ts";
 import { kubernetesDirectory } from "../harness/real-cluster/tools.ts";
 import { compareHostFlows } from "./random-kernel-hosts.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "./scenario.ts";
@@ -34,7 +34,7 @@ interface Mismatch {
 
 /** Compares real packets with the verdicts of `explain` for random clusters, reusing one test network for all seeds. */
 class RandomRun {
-  readonly #session: LabSession;
+  readonly #lab: Lab;
   readonly #picker = new FlowPicker();
   /**
    * Computes expected verdicts. The evaluator is rebuilt from scratch for each cluster state, so it cannot share the
@@ -43,8 +43,8 @@ class RandomRun {
   #evaluator: FlowEvaluator = createEvaluator([]);
   readonly totals = { seeds: 0, steps: 0, flows: 0, allowed: 0, agentKills: 0 };
 
-  constructor(session: LabSession) {
-    this.#session = session;
+  constructor(lab: Lab) {
+    this.#lab = lab;
   }
 
   /**
@@ -77,23 +77,23 @@ class RandomRun {
       await this.#refresh();
       return this.#evaluator;
     };
-    return compareHostFlows({ session: this.#session, picker: this.#picker, apply, progress }, seed, count);
+    return compareHostFlows({ lab: this.#lab, picker: this.#picker, apply, progress }, seed, count);
   }
 
   async #apply(resources: readonly Resource[], choices: Choices): Promise<void> {
-    const { cluster } = this.#session;
+    const lab = this.#lab;
     const victim = choices.maybe(KILL_CHANCE, () => choices.pick(["host-a", "host-b"]));
     if (victim !== undefined) {
-      await cluster.agent(victim).stop("SIGKILL");
+      await lab.agent(victim).stop("SIGKILL");
       this.totals.agentKills++;
     }
     writeManifest(FILE, resources);
-    if (victim !== undefined) cluster.startAgent(victim);
+    if (victim !== undefined) lab.startAgent(victim);
     await this.#refresh();
   }
 
   async #refresh(): Promise<void> {
-    const { manifests, problems } = await this.#session.refresh();
+    const { manifests, problems } = await this.#lab.refresh();
     const errors = [...manifests.problems.map(({ message }) => message), ...problems];
     if (errors.length > 0) throw new Error(`The generator produced invalid resources:\n${errors.join("\n")}`);
     this.#evaluator = createEvaluator(convertResources(manifests.resources.map(({ resource }) => resource)).updates);
@@ -103,12 +103,12 @@ class RandomRun {
     const explained = flows.map((flow) => explainRandomFlow(this.#evaluator, flow).verdict === "allow");
     this.totals.allowed += explained.filter((allowed) => allowed).length;
     const probes = flows.map((flow, i) => this.#probe(flow, explained[i] === true));
-    const results = await this.#session.cluster.prober.run(probes);
+    const results = await this.#lab.prober.run(probes);
     return flows.flatMap((flow, i) => (results[i] === explained[i] ? [] : [{ flow, connects: results[i] === true }]));
   }
 
   #probe(flow: RandomFlow, expect: boolean): Probe {
-    const from = this.#session.cluster.network.pod(flow.from);
+    const from = this.#lab.network.pod(flow.from);
     const to = parseAddress(flow.address);
     if (from === undefined || to === undefined)
       throw new Error(`Unknown pod ${flow.from} or invalid address ${flow.address}`);
@@ -148,7 +148,7 @@ class RandomRun {
       `explained: ${verdict}\n  egress: ${JSON.stringify(egress)}\n  ingress: ${JSON.stringify(ingress)}`,
       "resources:",
       ...resources,
-      ...(isReproducible ? [] : [this.#session.cluster.logs()]),
+      ...(isReproducible ? [] : [this.#lab.logs()]),
     ].join("\n");
   }
 }
@@ -160,17 +160,17 @@ function describeMismatch({ flow, connects }: Mismatch): string {
 async function runRandomKernel({ progress, quick, seed }: ScenarioOptions): Promise<ScenarioFigures> {
   const count = quick ? QUICK_SEEDS : SEEDS;
   writeManifest(FILE, [...hostResources(), ...guardResources(new Choices(seededRandom(seed)))]);
-  const session = await LabSession.start({ workDir: WORK_DIR, manifestDir: MANIFESTS });
+  const lab = await Lab.start({ workDir: WORK_DIR, manifestDir: MANIFESTS });
   try {
-    await session.refresh();
-    const run = new RandomRun(session);
-    const traffic = await startGuardTraffic(session);
+    await lab.refresh();
+    const run = new RandomRun(lab);
+    const traffic = await startGuardTraffic(lab);
     try {
       for (let next = seed; next < seed + count; next++) {
         progress(`seed ${next} (${run.totals.flows} flows so far)`);
         await run.runSeed(next);
         const failures = guardFailures(traffic.report());
-        if (failures.length > 0) throw new Error(`${session.cluster.logs()}\nseed ${next}: ${failures.join("\n")}`);
+        if (failures.length > 0) throw new Error(`${lab.logs()}\nseed ${next}: ${failures.join("\n")}`);
       }
     } finally {
       await traffic.stop();
@@ -179,7 +179,7 @@ async function runRandomKernel({ progress, quick, seed }: ScenarioOptions): Prom
     const hosts = await run.runHosts(seed, count, progress);
     return { firstSeed: seed, ...run.totals, ...hosts, datagrams, wrong: 0 };
   } finally {
-    await session.stop();
+    await lab.stop();
   }
 }
 

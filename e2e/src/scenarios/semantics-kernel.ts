@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { mismatches, probesFor } from "../harness/lab/cells.ts";
-import { LabSession } from "../harness/lab/session.ts";
+import { Lab } from "../harness/lab/lab.ts";
+import { WORK_DIR } from "../harness/lab/layout.ts";
 import { writeManifest } from "../harness/lab/write-manifest.ts";
 import { loadSemanticsCases, type SemanticsCase } from "../harness/oracles/semantics-cases.ts";
-import { WORK_DIR } from "../harness/lab/guarded-fixture.ts";
 import type { Scenario } from "./scenario.ts";
 
 const MANIFESTS: string = join(WORK_DIR, "manifests");
@@ -18,7 +18,7 @@ function writeCase({ manifests }: SemanticsCase): void {
   writeManifest(join(MANIFESTS, "case.yaml"), readFileSync(caseFile, "utf8"));
 }
 
-function checkFlows({ cluster: { network, prober } }: LabSession, testCase: SemanticsCase): Promise<string[]> {
+function checkFlows({ network, prober }: Lab, testCase: SemanticsCase): Promise<string[]> {
   const hasIPv4 = (pod: string) => network.pod(pod)?.plan.addresses.some(({ family }) => family === 4) === true;
   const probes = testCase.flows.flatMap((flow) => {
     const family = flow.ipVersion ?? (hasIPv4(flow.from) && hasIPv4(flow.to) ? 4 : 6);
@@ -36,20 +36,20 @@ export const semanticsKernel: Scenario = {
     const first = cases[0];
     if (first === undefined) throw new Error("No semantics test cases were found");
     writeCase(first);
-    const session = await LabSession.start({ workDir: WORK_DIR, manifestDir: MANIFESTS });
+    const lab = await Lab.start({ workDir: WORK_DIR, manifestDir: MANIFESTS });
     let flows = 0;
     try {
       for (const testCase of cases) {
         writeCase(testCase);
-        await session.refresh();
-        const failures = await checkFlows(session, testCase);
+        await lab.refresh();
+        const failures = await checkFlows(lab, testCase);
         if (failures.length > 0)
-          throw new Error(`${session.cluster.logs()}\n${testCase.name} (${testCase.title}):\n${failures.join("\n")}`);
+          throw new Error(`${lab.logs()}\n${testCase.name} (${testCase.title}):\n${failures.join("\n")}`);
         flows += testCase.flows.length;
       }
       progress(`${cases.length} cases, ${flows} flows passed`);
     } finally {
-      await session.stop();
+      await lab.stop();
     }
     return { cases: cases.length, flows, wrong: 0 };
   },

@@ -8,7 +8,7 @@ import { isObject, type Resource } from "@bulrush/model";
 import { openRouteConnection } from "@bulrush/netlink";
 import { waitFor } from "@bulrush/testkit";
 import type { HostPlan } from "../harness/lab/plan.ts";
-import { StandaloneAgentLab } from "../harness/lab/standalone-agent.ts";
+import { Lab } from "../harness/lab/lab.ts";
 import { calico } from "../harness/resources.ts";
 import type { Scenario } from "./scenario.ts";
 
@@ -54,8 +54,12 @@ const STEPS: readonly Step[] = [
 ];
 
 class TunnelFixture {
-  readonly lab: StandaloneAgentLab = new StandaloneAgentLab([plan(HOSTS[0], 0), plan(HOSTS[1], 1), plan(HOSTS[2], 2)], {
-    FELIX_TUNNELADDRESSES: "Enabled",
+  readonly lab: Lab = new Lab({
+    typhas: 0,
+    hosts: [plan(HOSTS[0], 0), plan(HOSTS[1], 1), plan(HOSTS[2], 2)],
+    agentEnv: {
+      FELIX_TUNNELADDRESSES: "Enabled",
+    },
   });
 
   constructor() {
@@ -67,7 +71,7 @@ class TunnelFixture {
 
   /** Returns the tunnel address of each Node resource, in `HOSTS` order, and the number of IPAM handles. */
   async readDatastore(): Promise<{ readonly addresses: readonly string[]; readonly handles: number }> {
-    const { resources } = await loadManifests(this.lab.directory);
+    const { resources } = await loadManifests(this.lab.manifestDir);
     const addresses = HOSTS.map((host) => {
       const node = resources.find(({ resource: { kind, metadata } }) => kind === "Node" && metadata.name === host);
       const address = isObject(node?.resource.spec) ? node.resource.spec["ipv4VXLANTunnelAddr"] : undefined;
@@ -108,7 +112,7 @@ class TunnelFixture {
       );
       return addresses;
     };
-    const onRetry = (): void => HOSTS.forEach((host) => this.lab.agentOf(host).assertRunning());
+    const onRetry = (): void => HOSTS.forEach((host) => this.lab.agent(host).assertRunning());
     return waitFor(step.name, check, { timeoutMs: WAIT_MS, onRetry });
   }
 }
@@ -120,7 +124,7 @@ export const tunnelAddress: Scenario = {
     const fixture = new TunnelFixture();
     const rounds = quick ? 1 : 3;
     try {
-      for (const host of HOSTS) fixture.lab.start(host);
+      for (const host of HOSTS) fixture.lab.startAgent(host);
       for (let round = 1; round <= rounds; round++) {
         for (const step of STEPS) {
           fixture.lab.write(step.pools, "pools.json");
@@ -128,16 +132,16 @@ export const tunnelAddress: Scenario = {
           progress(`round ${round}: ${step.name}: ${addresses.map((address) => address || "none").join(", ")}`);
           if (step !== STEPS[1]) continue;
           // Restarting an agent must not change any host's tunnel address.
-          await fixture.lab.restart(HOSTS[0]);
+          await fixture.lab.restartAgent(HOSTS[0]);
           const after = await fixture.waitForStep(step);
           if (after.join() !== addresses.join())
             throw new Error(`A restart changed ${addresses.join()} to ${after.join()}`);
         }
       }
-      rmSync(join(fixture.lab.directory, "pools.json"));
+      rmSync(join(fixture.lab.manifestDir, "pools.json"));
       await fixture.waitForStep(must(STEPS[0], "a step"));
     } catch (error) {
-      const logs = HOSTS.map((host) => `--- agent ${host}\n${fixture.lab.agentOf(host).logTail()}`);
+      const logs = HOSTS.map((host) => `--- agent ${host}\n${fixture.lab.agent(host).logTail()}`);
       throw new Error(`${logs.join("\n")}\n${(error as Error).message}`);
     } finally {
       await fixture.lab.stop();

@@ -16,7 +16,7 @@ import { FaultProxy, waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
 import { EtcdServer } from "../harness/kube/etcd-server.ts";
 import { waitForVerdicts } from "../harness/lab/cells.ts";
-import { WORK_DIR } from "../harness/lab/guarded-fixture.ts";
+import { WORK_DIR } from "../harness/lab/layout.ts";
 import type { NetNamespace } from "../harness/lab/namespace.ts";
 import { FABRIC_ADDRESS, LabNetwork } from "../harness/lab/network.ts";
 import { bindMount } from "../harness/lab/posix.ts";

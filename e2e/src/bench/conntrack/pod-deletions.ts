@@ -12,7 +12,8 @@ import { addressBytes, parseAddress } from "@bulrush/ip";
 import { hasErrno, NETLINK_NETFILTER, NetlinkSocket, openConntrack, writeNfgen } from "@bulrush/netlink";
 import { type BenchRow, digits, median, quantile } from "@bulrush/testkit/bench";
 import { isInsideLab, labSignal, prepareLab, runInsideLab } from "../../harness/lab/enter.ts";
-import { startGuardedSession, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { startGuardedLab } from "../../harness/lab/guarded-fixture.ts";
+import { WORK_DIR } from "../../harness/lab/layout.ts";
 import type { NetNamespace } from "../../harness/lab/namespace.ts";
 import { bindAny, closeSocket, openSocket, receiveFrom, sendTo } from "../../harness/lab/posix.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
@@ -96,14 +97,13 @@ function print(metric: string, value: number, unit: string, floor?: number): voi
 }
 
 async function main(seconds: number): Promise<void> {
-  const session = await startGuardedSession();
+  const lab = await startGuardedLab();
   try {
-    const { cluster } = session;
-    const pod = (name: string): NetNamespace => must(cluster.network.pod(`world/${name}`), name).namespace;
-    const host = must(cluster.network.host("host-a"), "host-a").namespace;
+    const pod = (name: string): NetNamespace => must(lab.network.pod(`world/${name}`), name).namespace;
+    const host = must(lab.network.host("host-a"), "host-a").namespace;
     const socket = host.run(() => NetlinkSocket.open(NETLINK_NETFILTER));
     const pods = Array.from({ length: seconds * DELETIONS_PER_SECOND }, (_, i) => i);
-    await cluster.agent("host-b").stop();
+    await lab.agent("host-b").stop();
     host.run(() => writeFileSync("/proc/sys/net/netfilter/nf_conntrack_udp_timeout", "3600"));
     track(pod("friend-near"), SERVER, TRACKED);
     for (const i of pods) {
@@ -123,7 +123,7 @@ async function main(seconds: number): Promise<void> {
     const idleDelays: number[] = [];
     for (let i = 0; i < 5; i++) idleDelays.push(await changePolicy());
 
-    const { pid } = cluster.agent("host-a");
+    const { pid } = lab.agent("host-a");
     const [startMs, startCpuMs] = [performance.now(), cpuMsOf(pid)];
     const isDeleting = (): boolean => performance.now() - startMs < seconds * 1000;
     const delays: number[] = [];
@@ -151,7 +151,7 @@ async function main(seconds: number): Promise<void> {
     print("median time until an unrelated policy change is enforced", median(delays), "ms", median(idleDelays));
     print("maximum time until an unrelated policy change is enforced", Math.max(...delays), "ms");
   } finally {
-    await session.stop();
+    await lab.stop();
   }
 }
 

@@ -12,9 +12,10 @@ import { type ConntrackFlow, openConntrack } from "@bulrush/netlink";
 import { type BenchRow, median } from "@bulrush/testkit/bench";
 import { waitFor } from "@bulrush/testkit";
 import { isInsideLab, labSignal, prepareLab, runInsideLab } from "../../harness/lab/enter.ts";
-import { guardedResources, startGuardedSession, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { guardedResources, startGuardedLab } from "../../harness/lab/guarded-fixture.ts";
+import type { Lab } from "../../harness/lab/lab.ts";
+import { WORK_DIR } from "../../harness/lab/layout.ts";
 import type { NetNamespace } from "../../harness/lab/namespace.ts";
-import type { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { calico } from "../../harness/resources.ts";
 import { Connection, isBlocked } from "../../scenarios/revocation/connection.ts";
@@ -59,12 +60,12 @@ function countFlows(host: NetNamespace): { readonly near: number; readonly far: 
 }
 
 /** Returns the milliseconds that one change takes, after checking that it ended exactly the denied flows. */
-async function measure(session: LabSession, changed: readonly Resource[], port: number): Promise<number> {
-  const { network } = session.cluster;
+async function measure(lab: Lab, changed: readonly Resource[], port: number): Promise<number> {
+  const { network } = lab;
   const pod = (name: string): NetNamespace => must(network.pod(`world/${name}`), name).namespace;
   const host = must(network.host("host-a"), "host-a").namespace;
   writeManifest(FILE, guardedResources());
-  await session.refresh();
+  await lab.refresh();
   await sleep(PAUSE_MS);
   track(pod("friend-far"), SERVER, DENIED);
   const ends = { client: pod("friend-far"), server: pod("server"), address: SERVER };
@@ -72,7 +73,7 @@ async function measure(session: LabSession, changed: readonly Resource[], port: 
   assert.deepEqual(countFlows(host), { near: TRACKED - DENIED, far: DENIED + 1 });
   const startMs = performance.now();
   writeManifest(FILE, changed);
-  await session.refresh();
+  await lab.refresh();
   // The acknowledgment does not wait for the flows of a remote pod.
   await waitFor("the connection is blocked", () => isBlocked(host, connection), { intervalMs: 10 });
   const durationMs = performance.now() - startMs;
@@ -85,9 +86,9 @@ async function measure(session: LabSession, changed: readonly Resource[], port: 
 }
 
 async function main(rounds: number): Promise<void> {
-  const session = await startGuardedSession();
+  const lab = await startGuardedLab();
   try {
-    const { network } = session.cluster;
+    const { network } = lab;
     must(network.host("host-a"), "host-a").namespace.run(() =>
       writeFileSync("/proc/sys/net/netfilter/nf_conntrack_udp_timeout", "3600"),
     );
@@ -95,7 +96,7 @@ async function main(rounds: number): Promise<void> {
     let port = 20_000;
     for (const [change, resources] of Object.entries(CHANGES)) {
       const durations: number[] = [];
-      for (let round = 0; round < rounds; round++) durations.push(await measure(session, resources, port++));
+      for (let round = 0; round < rounds; round++) durations.push(await measure(lab, resources, port++));
       for (const [metric, ms] of Object.entries({ median: median(durations), maximum: Math.max(...durations) })) {
         const row: BenchRow = {
           bench: "revocation",
@@ -109,7 +110,7 @@ async function main(rounds: number): Promise<void> {
       }
     }
   } finally {
-    await session.stop();
+    await lab.stop();
   }
 }
 

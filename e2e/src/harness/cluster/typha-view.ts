@@ -1,6 +1,6 @@
 import type { Update } from "@bulrush/model";
 import { FaultProxy } from "@bulrush/testkit";
-import { ADMIN_PORT, SYNC_PORT } from "../lab/cluster.ts";
+import { ADMIN_PORT, SYNC_PORT } from "../lab/layout.ts";
 import { SyncObserver } from "../lab/sync-observer.ts";
 import type { TlsFiles } from "../tls.ts";
 import type { NodeProcess } from "./node-process.ts";

@@ -14,10 +14,10 @@ import { execaSync } from "execa";
 import { Program } from "../program.ts";
 import { corednsBinary } from "../real-cluster/tools.ts";
 import { runningPod } from "../resources.ts";
-import { WORK_DIR } from "./guarded-fixture.ts";
+import { Lab } from "./lab.ts";
+import { WORK_DIR } from "./layout.ts";
 import type { NetNamespace } from "./namespace.ts";
 import { FABRIC_ADDRESS } from "./network.ts";
-import { StandaloneAgentLab } from "./standalone-agent.ts";
 import { bindUdp } from "./udp-socket.ts";
 
 /** The addresses of the Service kube-system/kube-dns. */
@@ -100,7 +100,7 @@ interface WorldOptions {
  *     pods ──> node (agent; DNAT 10.96.0.10 ──> CoreDNS pod) ──> internet (198.19.0.0/16, 2001:db8:19::/64)
  */
 export class DnsLab {
-  readonly lab: StandaloneAgentLab;
+  readonly lab: Lab;
   readonly node: NetNamespace;
   readonly internet: NetNamespace;
   readonly #coredns: string;
@@ -117,8 +117,9 @@ export class DnsLab {
       ...(bundle !== undefined && { DATASTORE_TYPE: "kubernetes", FELIX_TYPHAADDR: `${FABRIC_ADDRESS}:5473` }),
       ...env,
     };
-    const options = { connectTimeoutMs: 10_000, dropTimeoutMs: 300, bundle };
-    this.lab = new StandaloneAgentLab([host("node", 1), host("internet", 2)], settings, options);
+    const probeTimeouts = { connectTimeoutMs: 10_000, dropTimeoutMs: 300 };
+    const hosts = [host("node", 1), host("internet", 2)];
+    this.lab = new Lab({ typhas: 0, hosts, agentEnv: settings, probeTimeouts, bundle });
     const { network, prober } = this.lab;
     this.node = must(network.host("node"), "the node").namespace;
     this.internet = must(network.host("internet"), "the internet").namespace;
@@ -146,12 +147,12 @@ export class DnsLab {
       if (bundle !== undefined) {
         const env = {
           DATASTORE_TYPE: "file",
-          BULRUSH_DATASTORE_DIR: dns.lab.directory,
+          BULRUSH_DATASTORE_DIR: dns.lab.manifestDir,
           TYPHA_SERVERHOST: FABRIC_ADDRESS,
         };
         dns.#programs.push(Program.start({ name: "bulrush-typha", bundle, env, logFile: join(WORK_DIR, "typha.log") }));
       }
-      dns.lab.start();
+      dns.lab.startAgent();
       await dns.startCoreDns(dns.pod("kube-system/coredns"), clusterResolver(records));
       await dns.lab.waitUntilReady();
       return await action(dns);
@@ -254,7 +255,7 @@ export class DnsLab {
     const marker = `198.19.255.${++this.#revision}`;
     this.write(domainNames, { ...options, networks: [...(options.networks ?? []), `${marker}/32`] });
     await waitFor("the policy is in the kernel", () => this.isInKernel(marker), {
-      ...this.lab.agent.whileRunning,
+      ...this.lab.agent().whileRunning,
       intervalMs: 20,
     });
   }
@@ -297,7 +298,7 @@ export class DnsLab {
   /** Waits until a connection to each address succeeds, or until each one fails. */
   async eventually(from: PodName, addresses: readonly string[], connects: boolean): Promise<void> {
     const probe = (): Promise<void> => this.#probe(from, addresses, connects, ALLOWED_PORT, false);
-    await waitFor("the verdict changes", probe, { ...this.lab.agent.whileRunning, timeoutMs: 60_000 });
+    await waitFor("the verdict changes", probe, { ...this.lab.agent().whileRunning, timeoutMs: 60_000 });
   }
 
   async #probe(

@@ -8,16 +8,14 @@ import { withNetworkNamespace } from "@bulrush/netlink/testing";
 import { type NftConnection, openNftConnection } from "@bulrush/nftables";
 import { runningPod } from "../resources.ts";
 import type { LabNetwork } from "./network.ts";
-import { LabSession } from "./session.ts";
+import { Lab } from "./lab.ts";
+import { WORK_DIR } from "./layout.ts";
 import { Traffic, type TrafficFlow, type TrafficKind, type TrafficReport } from "./traffic.ts";
 import { writeManifest } from "./write-manifest.ts";
 
-/** Directory for manifests, logs and agent state, in the test's private /run. */
-export const WORK_DIR = "/run/bulrush";
-
-/** A `LabSession`, or any other object that exposes the test cluster's virtual network. */
+/** A `Lab`, or any other object that exposes the test cluster's virtual network. */
 interface HasNetwork {
-  readonly cluster: { readonly network: LabNetwork };
+  readonly network: LabNetwork;
 }
 
 const PORTS: Readonly<Record<TrafficKind, number>> = {
@@ -69,7 +67,7 @@ export function guardedResources(): Resource[] {
 }
 
 /** Starts a test cluster with `guardedResources()` and waits until every agent has applied them. */
-export async function startGuardedSession(agentEnv: Readonly<Record<string, string>> = {}): Promise<LabSession> {
+export async function startGuardedLab(agentEnv: Readonly<Record<string, string>> = {}): Promise<Lab> {
   const manifestDir = join(WORK_DIR, "manifests");
   const file = join(manifestDir, "world.json");
   // Add the NetworkPolicy only after Typha has cached a snapshot. An agent that applies that snapshot without the later
@@ -78,22 +76,19 @@ export async function startGuardedSession(agentEnv: Readonly<Record<string, stri
     file,
     guardedResources().filter(({ kind }) => kind !== "NetworkPolicy"),
   );
-  const session = await LabSession.start({ workDir: WORK_DIR, manifestDir, agentEnv });
-  await session.refresh();
+  const lab = await Lab.start({ workDir: WORK_DIR, manifestDir, agentEnv });
+  await lab.refresh();
   writeManifest(file, guardedResources());
-  await session.refresh();
-  return session;
+  await lab.refresh();
+  return lab;
 }
 
 /**
  * Starts TCP and UDP traffic from each client to the server, plus `extraFlows`. Names of allowed flows begin with
  * `friend`, and names of denied flows with `stranger`. Waits until the allowed clients' flows deliver.
  */
-export async function startGuardedTraffic(
-  session: HasNetwork,
-  extraFlows: readonly TrafficFlow[] = [],
-): Promise<Traffic> {
-  const { network } = session.cluster;
+export async function startGuardedTraffic(lab: HasNetwork, extraFlows: readonly TrafficFlow[] = []): Promise<Traffic> {
+  const { network } = lab;
   const server = network.pod("world/server");
   const address = server?.plan.addresses[0];
   if (server === undefined || address === undefined) throw new Error("The lab has no server pod");
@@ -133,13 +128,13 @@ export function checkTraffic(
 }
 
 /** Returns a host's nftables generation ID, which increases by one with every committed transaction. */
-export function nftGeneration(session: HasNetwork, host: string): number {
-  return withNft(session, host, (nft) => nft.generation());
+export function nftGeneration(lab: HasNetwork, host: string): number {
+  return withNft(lab, host, (nft) => nft.generation());
 }
 
 /** Calls `read` with a connection to a host's nftables. */
-export function withNft<T>(session: HasNetwork, host: string, read: (nft: NftConnection) => T): T {
-  const namespace = session.cluster.network.host(host)?.namespace;
+export function withNft<T>(lab: HasNetwork, host: string, read: (nft: NftConnection) => T): T {
+  const namespace = lab.network.host(host)?.namespace;
   if (namespace === undefined) throw new Error(`The lab has no host ${host}`);
   const nft = withNetworkNamespace(namespace.path, openNftConnection);
   try {

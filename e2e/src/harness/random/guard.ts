@@ -12,7 +12,7 @@ import { must } from "@bulrush/base";
 import { parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
 import type { Choices } from "@bulrush/testkit";
-import type { LabSession } from "../lab/session.ts";
+import type { Lab } from "../lab/lab.ts";
 import { Traffic, type TrafficFlow, type TrafficReport } from "../lab/traffic.ts";
 import { runningPod } from "../resources.ts";
 
@@ -89,8 +89,8 @@ export function guardResources(choices: Choices): Resource[] {
  * allowed client uses one. There are no replies, so flows never become established and policy applies to every
  * datagram. The caller stops the traffic.
  */
-export async function startGuardTraffic(session: LabSession): Promise<Traffic> {
-  const { network } = session.cluster;
+export async function startGuardTraffic(lab: Lab): Promise<Traffic> {
+  const { network } = lab;
   const vault = must(network.pod(`${NAMESPACE}/vault`), "the vault's pod");
   const flows = CLIENTS.flatMap(({ name, guard }, i) =>
     (guard === "spy" ? PORTS : [PORTS[i]!]).map((port): TrafficFlow => {

@@ -8,7 +8,7 @@
  */
 import type { Resource } from "@bulrush/model";
 import type { Choices } from "@bulrush/testkit";
-import { SYNC_PORT } from "../lab/cluster.ts";
+import { SYNC_PORT } from "../lab/layout.ts";
 import { calico, runningPod } from "../resources.ts";
 import { definedFields } from "./defined-fields.ts";
 import { hostResources } from "./random-cluster.ts";

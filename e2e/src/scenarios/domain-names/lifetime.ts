@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { waitFor } from "@bulrush/testkit";
 import { execaSync } from "execa";
 import { type DnsLab, SPARE_PORTS } from "../../harness/lab/dns-lab.ts";
-import { WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { WORK_DIR } from "../../harness/lab/layout.ts";
 import { Connection } from "../revocation/connection.ts";
 import { ALLOWED, CLIENT, type LabChecks, resolveAll } from "./lab-checks.ts";
 
@@ -66,22 +66,22 @@ export const LIFETIME: LabChecks = {
         "www.later.test",
         "www.dropped.test",
       );
-      await dns.lab.agent.stop("SIGTERM");
+      await dns.lab.agent().stop("SIGTERM");
       dns.write([...ALLOWED, "*.later.test"]);
-      dns.lab.start();
+      dns.lab.startAgent();
       await dns.lab.waitUntilReady();
       await dns.expect(CLIENT, [kept, added], true);
       await dns.expect(CLIENT, [dropped], false);
     },
     async "keeps addresses beyond their TTL without an agent, and the next agent closes them"(dns) {
       const [used = "", unused = ""] = await resolveAll(dns, "outage.allowed.test", "overdue.allowed.test");
-      await dns.lab.agent.stop("SIGTERM");
+      await dns.lab.agent().stop("SIGTERM");
       await waitFor("only the margin is left", () => elementFor(dns, used).expires.startsWith("4m"), {
         intervalMs: 500,
       });
       await dns.expect(CLIENT, [used], true);
       assert.ok(dns.isInKernel(unused));
-      dns.lab.start();
+      dns.lab.startAgent();
       await dns.lab.waitUntilReady();
       await waitFor("the unused address closes", () => !dns.isInKernel(unused), { intervalMs: 200 });
       await dns.expect(CLIENT, [unused], false);
@@ -137,13 +137,13 @@ async function checkRevocation(dns: DnsLab): Promise<void> {
     const widened = await lookUp("www.widened.test");
     const neverResolved = await open("a connection to an address that no name has", unlisted);
     await waitFor("the names are saved", () => readFileSync(SAVED_NAMES, "utf8").includes("www.widened.test"));
-    await dns.lab.agent.stop("SIGKILL");
+    await dns.lab.agent().stop("SIGKILL");
     const whileDown = await resolveAll(dns, "down.allowed.test");
     // As after an outage that outlasts the margin, the next agent finds only the connection.
     dns.nft(`delete element ip calico cali-dns { ${elementFor(dns, expired.plan.address).key} }`);
     await dns.expect(CLIENT, [expired.plan.address, ...whileDown], false);
     dns.write(names);
-    dns.lab.start();
+    dns.lab.startAgent();
     await expect(neverResolved, [expired, removed, widened]);
     const blocklist = chainHandles(dns, "ip calico-blocklist");
     await dns.resolve(CLIENT, "a.narrowed.test");
@@ -163,11 +163,11 @@ export async function restart(
   name: string,
   addresses: readonly string[],
 ): Promise<void> {
-  await dns.lab.agent.stop(signal);
+  await dns.lab.agent().stop(signal);
   const whileDown = await dns.resolve(CLIENT, name);
   await dns.expect(CLIENT, addresses, true);
   const before = chainHandles(dns);
-  dns.lab.start();
+  dns.lab.startAgent();
   await dns.lab.waitUntilReady();
   assert.deepEqual(chainHandles(dns), before, "the restart recreated chains");
   await dns.expect(CLIENT, addresses, true);
@@ -179,16 +179,21 @@ export async function checkRemoval(dns: DnsLab): Promise<void> {
   const [address = ""] = await resolveAll(dns, "saved.allowed.test");
   assert.ok(dns.isInKernel(address));
   // Another pod takes the client's address while the agent is down.
-  await dns.lab.agent.stop("SIGKILL");
+  await dns.lab.agent().stop("SIGKILL");
   dns.write(ALLOWED, {
     edit: (resource) =>
       resource.metadata.name === "client"
         ? { ...resource, metadata: { ...resource.metadata, name: "next" } }
         : resource,
   });
-  dns.lab.start();
+  dns.lab.startAgent();
   // The new pod has no interface, so the agent does not become ready. It reports the pod after its first apply.
-  await waitFor("the agent has started", () => dns.lab.agent.log().some(({ subject }) => subject === "shop/next"));
+  await waitFor("the agent has started", () =>
+    dns.lab
+      .agent()
+      .log()
+      .some(({ subject }) => subject === "shop/next"),
+  );
   await waitFor("the addresses of the deleted pod are removed", () => !dns.isInKernel(address));
   await dns.expect("shop/neighbor", await dns.resolve("shop/neighbor", "saved.allowed.test"), true);
   dns.write([]);

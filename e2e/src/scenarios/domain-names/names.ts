@@ -133,7 +133,7 @@ export const NAMES: LabChecks = {
       await dns.eventually(app, ["198.19.0.22"], false);
     },
     async "agrees with bulrushctl debug dns and explain"(dns) {
-      const rows = JSON.parse(ctl(dns, "debug", "dns", "-o", "json", "--socket", dns.lab.socketOf())) as {
+      const rows = JSON.parse(ctl(dns, "debug", "dns", "-o", "json", "--socket", dns.lab.agentSocket())) as {
         readonly address: string;
       }[];
       const row = rows.find(({ address }) => address === "198.19.0.4");
@@ -143,7 +143,7 @@ export const NAMES: LabChecks = {
         ["allowed.test", "deny"],
       ] as const) {
         const flow = ["--from", CLIENT, "--to", name, "--port", "443", "-o", "json"];
-        assert.partialDeepStrictEqual(JSON.parse(ctl(dns, "explain", "-f", dns.lab.directory, ...flow)), { verdict });
+        assert.partialDeepStrictEqual(JSON.parse(ctl(dns, "explain", "-f", dns.lab.manifestDir, ...flow)), { verdict });
       }
     },
   },

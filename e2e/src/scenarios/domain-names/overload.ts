@@ -46,7 +46,7 @@ async function checkOverload(dns: DnsLab): Promise<void> {
     });
   // These have no address: a short ending, and a name of the search path, which autopath would answer.
   const allowed = [...Object.keys(NAMES), "a.x.io", "a.allowed.test.shop.svc.cluster.test"];
-  process.kill(dns.lab.agent.pid, "SIGSTOP");
+  process.kill(dns.lab.agent().pid, "SIGSTOP");
   try {
     await floodUntil(100);
     for (const [id, name] of allowed.entries()) await send(busy, name, id);
@@ -54,7 +54,7 @@ async function checkOverload(dns: DnsLab): Promise<void> {
     await floodUntil(passed.length + 100);
     assert.equal(inspected.length, 0, "a lookup of an allowed name passed uninspected");
   } finally {
-    process.kill(dns.lab.agent.pid, "SIGCONT");
+    process.kill(dns.lab.agent().pid, "SIGCONT");
   }
   await waitFor("the allowed names resolve", () => inspected.length === allowed.length + 1);
   await dns.expect(BUSY, ADDRESSES, true);

@@ -37,7 +37,10 @@ export const REPORTS: LabChecks = {
       for (const { name, server } of CASES) await dns.resolve(POD, name, "A", server);
       await Promise.all(CASES.map((each) => checkReports(dns, each)));
       await waitFor("the untrusted resolver is logged", () =>
-        dns.lab.agent.log().some(({ kind, subject }) => kind === "DomainNamesIgnored" && subject === POD),
+        dns.lab
+          .agent()
+          .log()
+          .some(({ kind, subject }) => kind === "DomainNamesIgnored" && subject === POD),
       );
       // The counters reach the agent's main thread with the dataplane's next status.
       await dns.apply(ALLOWED);
@@ -79,11 +82,11 @@ let manager: Promise<string> | undefined;
 
 /** Starts the host's manager on first use, and returns the URL of its API. */
 function managerOf(dns: DnsLab): Promise<string> {
-  return (manager ??= dns.lab.startManager().then(({ api }) => api.url));
+  return (manager ??= dns.lab.startManager().then(() => dns.lab.managerUrl));
 }
 
 async function ctl(dns: DnsLab, ...args: readonly string[]): Promise<string> {
-  const { code, out, err } = await runCli([...args, "--socket", dns.lab.socketOf()]);
+  const { code, out, err } = await runCli([...args, "--socket", dns.lab.agentSocket()]);
   assert.equal(code, 0, err);
   return out;
 }

@@ -60,7 +60,7 @@ export function dnsAttacks(seed: number, lookups: number): Promise<ScenarioFigur
     await forgeUpdate(dns);
     await overtake(dns, trusted);
     const figures = await flood(dns, trusted, seed, lookups);
-    dns.lab.agent.assertRunning();
+    dns.lab.agent().assertRunning();
     return figures;
   });
 }
@@ -114,7 +114,7 @@ async function forgeUpdate(dns: DnsLab): Promise<void> {
 /** Queues the victim's query behind 480 queries of other pods, and checks that it does not wait for them. */
 async function overtake(dns: DnsLab, trusted: Socket): Promise<void> {
   const arrivals = on(trusted, "message", { signal: AbortSignal.timeout(30_000) });
-  process.kill(dns.lab.agent.pid, "SIGSTOP");
+  process.kill(dns.lab.agent().pid, "SIGSTOP");
   try {
     for (const pod of FLOODING_PODS) {
       const socket = dns.udpSocket(dns.pod(pod));
@@ -122,7 +122,7 @@ async function overtake(dns: DnsLab, trusted: Socket): Promise<void> {
     }
     await send(dns.udpSocket(dns.pod(VICTIM)), query(NAME, 1));
   } finally {
-    process.kill(dns.lab.agent.pid, "SIGCONT");
+    process.kill(dns.lab.agent().pid, "SIGCONT");
   }
   let ahead = 0;
   for await (const [message] of arrivals) {

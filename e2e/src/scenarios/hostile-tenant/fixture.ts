@@ -7,8 +7,8 @@ import { labBundle } from "../../harness/bundle.ts";
 import { installAdmissionPolicies } from "../../harness/kube/admission.ts";
 import { type KubeObject, KubeResponseError } from "../../harness/kube/kube-admin.ts";
 import { mismatches, probesFor } from "../../harness/lab/cells.ts";
-import { LabCluster } from "../../harness/lab/cluster.ts";
-import { WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { Lab } from "../../harness/lab/lab.ts";
+import { WORK_DIR } from "../../harness/lab/layout.ts";
 import { KubernetesStore } from "../../harness/lab/kubernetes-store.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import type { Env } from "../../harness/program.ts";
@@ -56,7 +56,7 @@ const REWRITE_PAUSE_MS = 20;
 /** A Typha and two agents with default settings, and a tenant that attacks them. */
 export class Fixture {
   readonly tenant: Writer;
-  readonly cluster: LabCluster;
+  readonly cluster: Lab;
   /** The longest wait for Typha to release an attack's objects. */
   maxReleaseMs = 20_000;
   readonly #mode: Mode;
@@ -66,7 +66,7 @@ export class Fixture {
   readonly #addressDelays: number[] = [];
   #step = "startup";
 
-  private constructor(mode: Mode, cluster: LabCluster, admin: Writer, tenant: Writer) {
+  private constructor(mode: Mode, cluster: Lab, admin: Writer, tenant: Writer) {
     this.tenant = tenant;
     this.#mode = mode;
     this.cluster = cluster;
@@ -80,7 +80,7 @@ export class Fixture {
     writeManifest(join(manifestDir, "workloads.json"), WORKLOADS);
     const movers = MOVERS.map((id) => podOf(id));
     for (const pod of movers) await directoryWriter(manifestDir).create(pod as KubeObject);
-    const cluster = await LabCluster.create({
+    const cluster = await Lab.create({
       workDir,
       manifestDir,
       bundle: labBundle(),

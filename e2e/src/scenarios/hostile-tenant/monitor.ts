@@ -5,7 +5,7 @@ import { waitFor, type WaitOptions } from "@bulrush/testkit";
 import { FirstArrival } from "../../harness/cluster/first-arrival.ts";
 import { fetchMetricLines } from "../../harness/endpoints.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
-import type { LabCluster } from "../../harness/lab/cluster.ts";
+import type { Lab } from "../../harness/lab/lab.ts";
 import type { Program } from "../../harness/program.ts";
 import { type Growth, PeakMemory } from "./memory.ts";
 import {
@@ -33,7 +33,7 @@ const METRICS_PORT = 9093;
  * unanswered UDP datagrams, so conntrack never marks them as established and policy applies to each one.
  */
 export class Monitor {
-  readonly #cluster: LabCluster;
+  readonly #cluster: Lab;
   readonly #admin: Writer;
   readonly #programs: ReadonlyMap<string, Program>;
   readonly #memory = new Map<string, PeakMemory>();
@@ -43,7 +43,7 @@ export class Monitor {
   #isStopped = false;
   #isCanaryDenied = false;
 
-  constructor(cluster: LabCluster, admin: Writer) {
+  constructor(cluster: Lab, admin: Writer) {
     this.#cluster = cluster;
     this.#admin = admin;
     this.#programs = new Map([

@@ -13,7 +13,7 @@ import { waitFor } from "@bulrush/testkit";
 import { fetchMetricLines } from "../../harness/endpoints.ts";
 import { type KubeObject, KubeResponseError } from "../../harness/kube/kube-admin.ts";
 import { mismatches, probesFor } from "../../harness/lab/cells.ts";
-import type { LabCluster } from "../../harness/lab/cluster.ts";
+import type { Lab } from "../../harness/lab/lab.ts";
 import { KubernetesStore } from "../../harness/lab/kubernetes-store.ts";
 import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
 import { UPLOAD_PORT } from "../../harness/manager.ts";
@@ -153,7 +153,7 @@ function paddedPolicy(): KubeObject {
 }
 
 /** Connects two of the tenant's pods on `count` ports. */
-async function connect({ network, prober }: LabCluster, count: number): Promise<void> {
+async function connect({ network, prober }: Lab, count: number): Promise<void> {
   const [from, to] = ["guest/app", "guest/confined"];
   const cells = times(count, (i) => ({ from, to, protocol: "TCP" as const, port: 1000 + i, connects: true }));
   for (const { port } of cells) prober.serve(must(network.pod(to), to).namespace, "TCP", port);

@@ -7,8 +7,8 @@ import { type Address, parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
 import { fetchClients } from "../../harness/endpoints.ts";
-import { ADMIN_PORT, ADMIN_URL, LabCluster } from "../../harness/lab/cluster.ts";
-import { WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { Lab } from "../../harness/lab/lab.ts";
+import { ADMIN_PORT, ADMIN_URL, WORK_DIR } from "../../harness/lab/layout.ts";
 import type { NetNamespace } from "../../harness/lab/namespace.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
@@ -58,17 +58,17 @@ function memoryEnv(component: "typha" | "agent"): Record<string, string> {
 
 /** Typha, one agent and a server pod, which hosts with any address can probe from outside the cluster. */
 export class LargeFixture {
-  readonly cluster: LabCluster;
+  readonly cluster: Lab;
   #sourcePort = 10_000;
   #outsiders = 0;
 
-  private constructor(cluster: LabCluster) {
+  private constructor(cluster: Lab) {
     this.cluster = cluster;
   }
 
   static async start(): Promise<LargeFixture> {
     writeManifest(join(MANIFESTS, "base.json"), BASE);
-    const cluster = await LabCluster.create({
+    const cluster = await Lab.create({
       workDir: WORK_DIR,
       manifestDir: MANIFESTS,
       typhaEnv: memoryEnv("typha"),

@@ -7,7 +7,8 @@ import { familyOf } from "@bulrush/ip";
 import { withNetworkNamespace } from "@bulrush/netlink/testing";
 import { openNftConnection, Transaction } from "@bulrush/nftables";
 import { waitFor } from "@bulrush/testkit";
-import { checkTraffic, nftGeneration, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { checkTraffic, nftGeneration } from "../../harness/lab/guarded-fixture.ts";
+import { WORK_DIR } from "../../harness/lab/layout.ts";
 import { Traffic } from "../../harness/lab/traffic.ts";
 import type { Env } from "../../harness/program.ts";
 import { calico } from "../../harness/resources.ts";
@@ -180,9 +181,9 @@ async function enforceBlocklist(
 
     const restart = async (env: Env = {}): Promise<void> => {
       await cluster.agent(HOST).stop("SIGKILL");
-      const generation = nftGeneration(fixture, HOST);
+      const generation = nftGeneration(fixture.cluster, HOST);
       await fixture.startAgent(env);
-      assert.equal(nftGeneration(fixture, HOST), generation, "the restarted agent wrote to nftables");
+      assert.equal(nftGeneration(fixture.cluster, HOST), generation, "the restarted agent wrote to nftables");
     };
     await guarded("restart", restart);
     if (list !== QUICK_LIST) {

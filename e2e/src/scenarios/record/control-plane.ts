@@ -6,7 +6,7 @@ import { fetchReadiness } from "../../harness/endpoints.ts";
 import type { KubeAdmin } from "../../harness/kube/kube-admin.ts";
 import { writeKubeconfig } from "../../harness/kube/kube-files.ts";
 import { ShippedRole } from "../../harness/kube/shipped-role.ts";
-import { SYNC_PORT } from "../../harness/lab/cluster.ts";
+import { SYNC_PORT } from "../../harness/lab/layout.ts";
 import { KubernetesStore } from "../../harness/lab/kubernetes-store.ts";
 import { FABRIC_ADDRESS, LabNetwork } from "../../harness/lab/network.ts";
 import { managerEnv } from "../../harness/manager.ts";

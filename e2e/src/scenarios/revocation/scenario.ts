@@ -7,10 +7,9 @@ import { runCli } from "@bulrush/ctl/testing";
 import { loadManifests } from "@bulrush/datastore/manifests";
 import type { Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
-import { ADMIN_URL } from "../../harness/lab/cluster.ts";
-import { WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { Lab } from "../../harness/lab/lab.ts";
+import { ADMIN_URL, WORK_DIR } from "../../harness/lab/layout.ts";
 import type { NetNamespace } from "../../harness/lab/namespace.ts";
-import { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { calico, runningPod } from "../../harness/resources.ts";
 import type { Scenario } from "../scenario.ts";
@@ -173,14 +172,14 @@ const STEPS: readonly Step[] = [
 ];
 
 class Run {
-  readonly #session: LabSession;
+  readonly #lab: Lab;
   #serial = 0;
   ended = 0;
   survived = 0;
   resumed = 0;
 
-  constructor(session: LabSession) {
-    this.#session = session;
+  constructor(lab: Lab) {
+    this.#lab = lab;
   }
 
   /** Translates the Service's addresses on every node, as kube-proxy does. */
@@ -227,18 +226,18 @@ class Run {
 
   /** Writes a world, and waits until both agents have acknowledged it. */
   async #apply(change: Change, whileAgentsAreDown = false): Promise<void> {
-    const { cluster } = this.#session;
-    if (whileAgentsAreDown) await Promise.all(HOSTS.map((host) => cluster.agent(host).stop("SIGKILL")));
+    const lab = this.#lab;
+    if (whileAgentsAreDown) await Promise.all(HOSTS.map((host) => lab.agent(host).stop("SIGKILL")));
     writeManifest(FILE, world(change));
-    if (whileAgentsAreDown) for (const host of HOSTS) cluster.startAgent(host);
-    if (Object.keys(change).length === 0) await this.#session.refresh();
+    if (whileAgentsAreDown) for (const host of HOSTS) lab.startAgent(host);
+    if (Object.keys(change).length === 0) await this.#lab.refresh();
     else if (change.deleted === undefined) {
       const { code, err, out } = await runCli(["wait", "-f", FILE, "--nodes", HOSTS.join(), "--admin", ADMIN_URL]);
       assert.equal(code, 0, `bulrushctl wait failed\n${out}${err}`);
     } else {
       // `wait -f` cannot see deletions, and `refresh()` would remove the deleted pod's network namespace.
       const { resources } = await loadManifests(MANIFESTS);
-      await this.#session.waitForSync((await cluster.store.sync(resources.map(({ resource }) => resource))).updates);
+      await this.#lab.waitForSync((await lab.store.sync(resources.map(({ resource }) => resource))).updates);
     }
   }
 
@@ -276,11 +275,11 @@ class Run {
   }
 
   #pod(name: PodName): NetNamespace {
-    return must(this.#session.cluster.network.pod(`world/${name}`), name).namespace;
+    return must(this.#lab.network.pod(`world/${name}`), name).namespace;
   }
 
   #host(name: string): NetNamespace {
-    return must(this.#session.cluster.network.host(name), name).namespace;
+    return must(this.#lab.network.host(name), name).namespace;
   }
 }
 
@@ -325,10 +324,10 @@ export const revocation: Scenario = {
   async run({ progress }) {
     writeManifest(FILE, world({}));
     const agentEnv = { FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT" };
-    const session = await LabSession.start({ workDir: WORK_DIR, manifestDir: MANIFESTS, agentEnv });
+    const lab = await Lab.start({ workDir: WORK_DIR, manifestDir: MANIFESTS, agentEnv });
     try {
-      await session.refresh();
-      const run = new Run(session);
+      await lab.refresh();
+      const run = new Run(lab);
       run.addService();
       for (const step of STEPS) {
         await run.step(step);
@@ -338,7 +337,7 @@ export const revocation: Scenario = {
       }
       return { ended: run.ended, resumed: run.resumed, survived: run.survived };
     } finally {
-      await session.stop();
+      await lab.stop();
     }
   },
 };

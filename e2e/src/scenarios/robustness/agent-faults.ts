@@ -90,11 +90,12 @@ export const AGENT_FAULTS: readonly Fault[] = [
   idleRestart("agent-killed", true),
   idleRestart("agent-killed-without-state", false),
   onNode("agent-killed-during-apply", async (run, node) => {
-    const generation = nftGeneration(run.topology, node) + run.choices.below(2);
+    const generation = nftGeneration(run.topology.cluster, node) + run.choices.below(2);
     const written = run.change(["ballast", "policy", "grant", "isolation", "set"]);
     // The second transaction may never come, because the agent can apply all changes in one.
     const endMs = performance.now() + 1000;
-    const hasCommitted = (): boolean => nftGeneration(run.topology, node) > generation || performance.now() > endMs;
+    const hasCommitted = (): boolean =>
+      nftGeneration(run.topology.cluster, node) > generation || performance.now() > endMs;
     await Promise.all([written, waitFor(hasCommitted, { intervalMs: 1 }).then(() => run.stopAgent(node, "SIGKILL"))]);
     await run.observe(10);
     run.startAgent(node);

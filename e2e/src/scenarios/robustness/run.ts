@@ -225,7 +225,7 @@ export class Run {
 
   /** Runs `action`, and fails if a node commits an nftables transaction meanwhile. */
   async withoutKernelWrites(action: () => Promise<void>): Promise<void> {
-    const generations = (): number[] => this.topology.nodes.map((node) => nftGeneration(this.topology, node));
+    const generations = (): number[] => this.topology.nodes.map((node) => nftGeneration(this.topology.cluster, node));
     // A checkpoint does not cover the objects that have no flow, so wait until the nodes are quiet.
     let before: number[] = [];
     await this.until("the rulesets stop changing", async () => {
@@ -233,7 +233,7 @@ export class Run {
       for (const node of this.topology.nodes)
         assert.ok(
           withNft(
-            this.topology,
+            this.topology.cluster,
             node,
             (nft) => (nft.setElements("ip", "calico-blocklist", "blocked-flows")?.size ?? 0) === 0,
           ),

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { messageOf, must, seededRandom } from "@bulrush/base";
 import { Choices } from "@bulrush/testkit";
 import { prepareLabBundle } from "../../harness/bundle.ts";
-import { WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { WORK_DIR } from "../../harness/lab/layout.ts";
 import { LimitError, type Scenario, type ScenarioOptions } from "../scenario.ts";
 import { AGENT_FAULTS } from "./agent-faults.ts";
 import { DATASTORE_FAULTS } from "./datastore-faults.ts";

@@ -7,7 +7,7 @@ import { parseAddress } from "@bulrush/ip";
 import { openRouteConnection } from "@bulrush/netlink";
 import { FaultProxy, waitFor } from "@bulrush/testkit";
 import { fetchClients, fetchReadiness } from "../../harness/endpoints.ts";
-import { LabCluster } from "../../harness/lab/cluster.ts";
+import { Lab } from "../../harness/lab/lab.ts";
 import { bindMount, mountTmpfs } from "../../harness/lab/posix.ts";
 import { type Env, Program } from "../../harness/program.ts";
 import { typhaTlsEnv } from "../../harness/tls.ts";
@@ -109,7 +109,7 @@ export class Replica {
  * ```
  */
 export class Topology {
-  readonly cluster: LabCluster;
+  readonly cluster: Lab;
   readonly datastore: Datastore;
   readonly nodes: readonly string[];
   readonly replicas: readonly Replica[];
@@ -130,7 +130,7 @@ export class Topology {
   /** Creates the network and an empty datastore. Starts no Typha or agent. */
   static async create(workDir: string, open: () => Promise<Datastore>, nodes: readonly string[]): Promise<Topology> {
     let opened: Datastore | undefined;
-    const cluster = await LabCluster.create({
+    const cluster = await Lab.create({
       workDir,
       manifestDir: workDir,
       openStore: async () => (opened = await open()).store,

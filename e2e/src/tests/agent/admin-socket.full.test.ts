@@ -10,9 +10,10 @@ import { withNetworkNamespace } from "@bulrush/netlink/testing";
 import { openNftConnection, Transaction } from "@bulrush/nftables";
 import type { FlowRecord, RecordedFlow } from "@bulrush/proto/flows";
 import { waitFor } from "@bulrush/testkit";
-import { guardedResources, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { guardedResources } from "../../harness/lab/guarded-fixture.ts";
+import { Lab } from "../../harness/lab/lab.ts";
+import { WORK_DIR } from "../../harness/lab/layout.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
-import { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { MANAGER_URL } from "../../harness/manager.ts";
 import { CTL } from "../../harness/paths.ts";
@@ -74,23 +75,23 @@ function firstMatch<T extends {}>(read: () => T | Promise<T>, matches: (value: T
 }
 
 labTests(import.meta.filename, () => {
-  let session: LabSession;
+  let lab: Lab;
   let flowsProcess: ChildProcess | undefined;
 
   before(async () => {
     const manifestDir = join(WORK_DIR, "manifests");
     writeManifest(join(manifestDir, "world.json"), [...guardedResources(), STAGED]);
-    session = await LabSession.start({ workDir: WORK_DIR, manifestDir });
-    await session.refresh();
-    await session.cluster.startManager();
+    lab = await Lab.start({ workDir: WORK_DIR, manifestDir });
+    await lab.refresh();
+    await lab.startManager();
   });
   after(async () => {
     flowsProcess?.kill("SIGKILL");
-    await session.stop();
+    await lab.stop();
   });
 
   test("bulrushctl flows --follow reports the tier that denied a connection", async () => {
-    const { network, prober } = session.cluster;
+    const { network, prober } = lab;
     const from = must(network.pod("world/stranger-near"), "the denied client").namespace;
     const probe = (): Promise<readonly boolean[]> =>
       prober.run([{ from, to: must(parseAddress(SERVER), SERVER), protocol: "TCP", port: 7002, expect: false }]);
@@ -135,7 +136,7 @@ labTests(import.meta.filename, () => {
   });
 
   test("bulrushctl flows lists a connection that a staged policy would deny", async () => {
-    const { network, prober } = session.cluster;
+    const { network, prober } = lab;
     const from = must(network.pod("world/friend-near"), "the allowed client").namespace;
     const to = must(parseAddress(SERVER), SERVER);
     const deadlineMs = performance.now() + TIMEOUT_MS;
@@ -159,10 +160,7 @@ labTests(import.meta.filename, () => {
     const findTableRepair = ({ repairs }: DriftReport): DriftReport["repairs"][number] | undefined =>
       repairs.find(({ items }) => items.some(({ name }) => name === "ip calico"));
     await firstMatch(report, isSettled);
-    const nft = withNetworkNamespace(
-      must(session.cluster.network.host("host-a"), "host-a").namespace.path,
-      openNftConnection,
-    );
+    const nft = withNetworkNamespace(must(lab.network.host("host-a"), "host-a").namespace.path, openNftConnection);
     nft.run(new Transaction().deleteTable({ family: "ip", name: "calico" }));
     nft.close();
     const found = await firstMatch(report, (current) => isSettled(current) && findTableRepair(current) !== undefined);

@@ -9,11 +9,11 @@ import type { FleetView } from "@bulrush/proto/admin";
 import { peerName } from "@bulrush/proto/flows";
 import { waitFor } from "@bulrush/testkit";
 import { fetchFlows } from "../../harness/endpoints.ts";
-import { ADMIN_URL } from "../../harness/lab/cluster.ts";
-import { guardedResources, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { Lab } from "../../harness/lab/lab.ts";
+import { ADMIN_URL, WORK_DIR } from "../../harness/lab/layout.ts";
+import { guardedResources } from "../../harness/lab/guarded-fixture.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { closeSocket, openSocket, sendTo } from "../../harness/lab/posix.ts";
-import { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { MANAGER_PORT } from "../../harness/manager.ts";
 import { runningPod } from "../../harness/resources.ts";
@@ -36,22 +36,22 @@ const RESOURCES = [
 ];
 
 labTests(import.meta.filename, () => {
-  let session: LabSession;
+  let lab: Lab;
   const apply = (...more: Resource[]): Promise<unknown> => {
     writeManifest(join(MANIFESTS, "world.json"), [...RESOURCES, ...more]);
-    return session.refresh();
+    return lab.refresh();
   };
   before(async () => {
     writeManifest(join(MANIFESTS, "world.json"), RESOURCES);
-    session = await LabSession.start({ workDir: WORK_DIR, manifestDir: MANIFESTS });
-    await session.refresh();
-    await session.cluster.startManager();
+    lab = await Lab.start({ workDir: WORK_DIR, manifestDir: MANIFESTS });
+    await lab.refresh();
+    await lab.startManager();
   });
-  after(() => session.stop());
+  after(() => lab.stop());
 
   /** Sends one datagram to each of the database's ports from `first` to `last`. */
   function send(from: string, first: number, last = first): void {
-    const socket = must(session.cluster.network.pod(from), from).namespace.run(() => openSocket(4, "datagram"));
+    const socket = must(lab.network.pod(from), from).namespace.run(() => openSocket(4, "datagram"));
     const address = must(parseAddress(DB), DB);
     for (let port = first; port <= last; port++) assert.equal(sendTo(socket, Buffer.of(0), address, port), 0);
     closeSocket(socket);
@@ -67,7 +67,7 @@ labTests(import.meta.filename, () => {
         .map(({ source }) => peerName(source));
       assert.equal(sources.length, 2, sources.join());
     };
-    await waitFor(`the flows to port ${port}`, check, { intervalMs: 500, diagnostics: () => session.cluster.logs() });
+    await waitFor(`the flows to port ${port}`, check, { intervalMs: 500, diagnostics: () => lab.logs() });
     return sources;
   }
 
@@ -103,9 +103,8 @@ labTests(import.meta.filename, () => {
   });
 
   test("a blocked port is named, and the flows count once after the agent has restarted and the port opens", async () => {
-    const { cluster } = session;
     const nft = (rules: string) =>
-      must(cluster.network.host("host-a"), "host-a").namespace.run(() => execFileSync("nft", [rules]));
+      must(lab.network.host("host-a"), "host-a").namespace.run(() => execFileSync("nft", [rules]));
     nft("table inet block { chain c { type filter hook output priority 0; tcp dport 5474 drop; }; }");
     for (let i = 0; i < 3; i++) send("shop/web", 3001);
     const isNamed = async (): Promise<void> => {
@@ -114,9 +113,9 @@ labTests(import.meta.filename, () => {
       assert.match(texts.join("\n"), /^warning Node host-a: Cannot upload flows .*:5474: .*timed out/m);
     };
     await waitFor("the fleet names the port", isNamed, { intervalMs: 1000, timeoutMs: 180_000 });
-    assert.equal(await cluster.agent("host-a").stop(), 0);
+    assert.equal(await lab.agent("host-a").stop(), 0);
     nft("delete table inet block");
-    cluster.startAgent("host-a");
+    lab.startAgent("host-a");
     await sourcesOf(3001);
     const { flows } = await fetchFlows(MANAGER_PORT, { workload: "shop/web" });
     assert.deepEqual(

@@ -6,10 +6,11 @@ import { must } from "@bulrush/base";
 import { parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
 import { mismatches } from "../../harness/lab/cells.ts";
-import { guardedResources, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { guardedResources } from "../../harness/lab/guarded-fixture.ts";
+import { Lab } from "../../harness/lab/lab.ts";
+import { WORK_DIR } from "../../harness/lab/layout.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
-import { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 
 const CLIENT = "world/friend-near";
@@ -68,12 +69,12 @@ labTests(import.meta.filename, () => {
     const file = join(manifestDir, "world.json");
     const others = guardedResources().filter(({ metadata }) => metadata.name !== "host-b");
     writeManifest(file, guardedResources());
-    const session = await LabSession.start({ workDir: WORK_DIR, manifestDir });
-    t.after(() => session.stop());
+    const lab = await Lab.start({ workDir: WORK_DIR, manifestDir });
+    t.after(() => lab.stop());
     for (const [title, node, policy, denied] of STEPS) {
       writeManifest(file, [...others, node, policy]);
-      assert.deepEqual((await session.refresh()).problems, [], title);
-      const from = must(session.cluster.network.pod(CLIENT), CLIENT).namespace;
+      assert.deepEqual((await lab.refresh()).problems, [], title);
+      const from = must(lab.network.pod(CLIENT), CLIENT).namespace;
       const probes = TARGETS.map((address) => {
         const to = must(parseAddress(address), address);
         return {
@@ -85,7 +86,7 @@ labTests(import.meta.filename, () => {
           description: address,
         } as const;
       });
-      assert.deepEqual(await mismatches(session.cluster.prober, probes), [], title);
+      assert.deepEqual(await mismatches(lab.prober, probes), [], title);
       for (const { connects, description } of probes) {
         const flow = {
           source: { workload: CLIENT },
@@ -93,7 +94,7 @@ labTests(import.meta.filename, () => {
           protocol: "TCP",
           port: 80,
         } as const;
-        assert.equal(session.evaluator.explain(flow).egress?.verdict === "allow", connects, `${title}: ${description}`);
+        assert.equal(lab.evaluator.explain(flow).egress?.verdict === "allow", connects, `${title}: ${description}`);
       }
     }
   });

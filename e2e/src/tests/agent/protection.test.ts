@@ -5,11 +5,11 @@ import { after, before, test } from "node:test";
 import { must } from "@bulrush/base";
 import { waitFor } from "@bulrush/testkit";
 import { getInside } from "../../harness/cluster/namespace-http.ts";
-import { ADMIN_URL } from "../../harness/lab/cluster.ts";
+import { Lab } from "../../harness/lab/lab.ts";
+import { ADMIN_URL, WORK_DIR } from "../../harness/lab/layout.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
-import { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
-import { guardedResources, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { guardedResources } from "../../harness/lab/guarded-fixture.ts";
 import { MANAGER_URL } from "../../harness/manager.ts";
 import { CTL } from "../../harness/paths.ts";
 
@@ -36,10 +36,10 @@ function firstMatch<T extends {}>(read: () => T | Promise<T>, matches: (value: T
 
 labTests(import.meta.filename, () => {
   const options = { timeout: 300_000 };
-  let session: LabSession;
-  const host = () => must(session.cluster.network.host("host-a"), "host-a").namespace;
+  let lab: Lab;
+  const host = () => must(lab.network.host("host-a"), "host-a").namespace;
   const onHost = (command: string): void => void host().run(() => execSync(command));
-  const log = (): string => session.cluster.agent("host-a").logTail(1000);
+  const log = (): string => lab.agent("host-a").logTail(1000);
   const metrics = async (): Promise<string> => (await getInside(host(), METRICS_PORT, "/metrics")).text;
   const readiness = async (code: number): Promise<string> =>
     (
@@ -56,18 +56,18 @@ labTests(import.meta.filename, () => {
 
   before(async () => {
     writeManifest(join(MANIFESTS, "world.json"), guardedResources());
-    session = await LabSession.start({
+    lab = await Lab.start({
       workDir: WORK_DIR,
       manifestDir: MANIFESTS,
       agentEnv: { FELIX_PROMETHEUSMETRICSENABLED: "true" },
     });
-    await session.refresh();
+    await lab.refresh();
   });
-  after(() => session.stop());
+  after(() => lab.stop());
 
   test("a healthy node can enforce policy on all its pods", options, async () => {
     assert.match(await readiness(200), /In sync; policy can be enforced on ([1-9]) of \1 local pods/);
-    assert.match(wait(90).stdout, new RegExp(`; policy can be enforced on ${session.plan.pods.length} pods`));
+    assert.match(wait(90).stdout, new RegExp(`; policy can be enforced on ${lab.plan.pods.length} pods`));
     assert.match(
       explain(),
       /^deny .*NetworkPolicy world\/friends-only ingress\[0\] allows .*; world\/stranger\S* has /s,
@@ -96,8 +96,8 @@ labTests(import.meta.filename, () => {
   });
 
   test("built-in drops that persist appear in the metric, flows and status of a ready agent", options, async () => {
-    await session.cluster.startManager();
-    const { namespace } = must(session.cluster.network.pod("world/stranger-near"), "the pod");
+    await lab.startManager();
+    const { namespace } = must(lab.network.pod("world/stranger-near"), "the pod");
     const sender = `const socket = dgram.createSocket("udp4"); setInterval(() => socket.send("x", 53, "10.65.1.10"), 500); socket.bind(0, "10.65.1.99")`;
     const child = namespace.run(() => {
       execSync("ip address add 10.65.1.99/32 dev lo");
@@ -122,9 +122,9 @@ labTests(import.meta.filename, () => {
   test("the agent reports a problem again after Typha restarts", options, async () => {
     onHost("nft 'table ip other { chain forward { type filter hook forward priority 0; policy drop; }; }'");
     await readiness(503);
-    await session.cluster.typha.stop("SIGKILL");
-    session.cluster.startTypha();
-    await session.refresh();
+    await lab.typha.stop("SIGKILL");
+    lab.startTypha();
+    await lab.refresh();
     assert.match(wait(0).stderr, /ForwardingBlocked: Node host-a/);
     onHost("nft delete table ip other");
     await readiness(200);
@@ -157,13 +157,13 @@ labTests(import.meta.filename, () => {
       assert.match(stdout, /^unprotected /);
       assert.match(stdout, problem);
       assert.match(explain(), /^deny /);
-      await session.refresh();
+      await lab.refresh();
       await readiness(200);
     },
   );
 
   test("bulrushctl wait reports a Node whose agent has stopped", options, async () => {
-    await session.cluster.agent("host-a").stop();
+    await lab.agent("host-a").stop();
     await waitFails(/No agent is connected from node host-a\n/);
   });
 });

@@ -8,10 +8,10 @@ import type { Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
 import { getInside } from "../../harness/cluster/namespace-http.ts";
 import { fetchClients } from "../../harness/endpoints.ts";
-import { ADMIN_PORT, ADMIN_URL } from "../../harness/lab/cluster.ts";
-import { guardedResources, nftGeneration, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { Lab } from "../../harness/lab/lab.ts";
+import { ADMIN_PORT, ADMIN_URL, WORK_DIR } from "../../harness/lab/layout.ts";
+import { guardedResources, nftGeneration } from "../../harness/lab/guarded-fixture.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
-import { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { MANAGER_URL } from "../../harness/manager.ts";
 import { CTL } from "../../harness/paths.ts";
@@ -55,14 +55,14 @@ const ctl = (...args: string[]) =>
 
 labTests(import.meta.filename, () => {
   const options = { timeout: 300_000 };
-  let session: LabSession;
+  let lab: Lab;
   let enforcing: Program;
   let shadow: Program;
   let untouched: unknown;
-  const host = () => must(session.cluster.network.host("host-a"), "host-a").namespace;
+  const host = () => must(lab.network.host("host-a"), "host-a").namespace;
   const onHost = (command: string): string => host().run(() => execSync(command, { encoding: "utf8" }));
   const hostState = () => ({
-    generation: nftGeneration(session, "host-a"),
+    generation: nftGeneration(lab, "host-a"),
     network: onHost(
       "ip -d link; ip -br addr; ip route show table all; ip -6 route; ip rule; ip neigh show nud permanent",
     ),
@@ -70,12 +70,12 @@ labTests(import.meta.filename, () => {
     files: readdirSync(FILES, { recursive: true, encoding: "utf8" }).filter((path) => !/^state($|\/flows)/.test(path)),
   });
   const startShadow = async (): Promise<void> => {
-    shadow = session.cluster.startAgent("host-a", SHADOW_ENV);
+    shadow = lab.startAgent("host-a", SHADOW_ENV);
     const isReady = async () => (await getInside(host(), SHADOW_HEALTH_PORT, "/readiness")).status === 200;
     await waitFor("the shadow agent is ready", isReady, shadow.whileRunning);
   };
   const connect = async (client: string): Promise<boolean | undefined> => {
-    const { network, prober } = session.cluster;
+    const { network, prober } = lab;
     const from = must(network.pod(`world/${client}`), client).namespace;
     const to = must(network.pod("world/server")?.plan.addresses[0], "the server");
     return (await prober.run([{ from, to, protocol: "TCP", port: 7001, expect: true }]))[0];
@@ -94,11 +94,11 @@ labTests(import.meta.filename, () => {
       ...resources.filter(({ kind }) => kind !== "NetworkPolicy"),
       FELIX_CONFIGURATION,
     ]);
-    session = await LabSession.start({ workDir: WORK_DIR, manifestDir: MANIFESTS });
-    await session.refresh();
-    enforcing = session.cluster.agent("host-a");
+    lab = await Lab.start({ workDir: WORK_DIR, manifestDir: MANIFESTS });
+    await lab.refresh();
+    enforcing = lab.agent("host-a");
   });
-  after(() => Promise.all([enforcing.stop(), session.stop()]));
+  after(() => Promise.all([enforcing.stop(), lab.stop()]));
 
   test("a shadow agent runs beside an enforcing agent without being a duplicate", options, async (t) => {
     await startShadow();
@@ -160,7 +160,7 @@ labTests(import.meta.filename, () => {
   });
 
   test("a shadow agent records flows with their peers' names and its own verdict", options, async () => {
-    await session.cluster.startManager();
+    await lab.startManager();
     assert.equal(await connect("stranger-far"), true);
     const flows = (): string => ctl("flows", "-A", "--admin", MANAGER_URL, "--verdict", "staged-deny").stdout;
     await waitFor(
@@ -177,7 +177,7 @@ labTests(import.meta.filename, () => {
   });
 
   test("bulrushctl shadow exits with 2 while the agent is not in sync", options, async () => {
-    await session.cluster.typha.stop("SIGKILL");
+    await lab.typha.stop("SIGKILL");
     await waitFor("the agent notices", () => ctl("debug", "shadow").status === 2, shadow.whileRunning);
     assert.match(ctl("debug", "shadow").stderr, /not in sync/);
   });

@@ -3,10 +3,10 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { Resource } from "@bulrush/model";
 import { runCli } from "@bulrush/ctl/testing";
-import { ADMIN_URL } from "../../harness/lab/cluster.ts";
-import { guardedResources, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { Lab } from "../../harness/lab/lab.ts";
+import { ADMIN_URL, WORK_DIR } from "../../harness/lab/layout.ts";
+import { guardedResources } from "../../harness/lab/guarded-fixture.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
-import { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 
 const MANIFESTS = join(WORK_DIR, "manifests");
@@ -70,19 +70,19 @@ const POLICIES: Readonly<Record<string, (list: readonly Rule[]) => Resource>> = 
 const wait = (file: string) => runCli(["wait", "-f", file, "--admin", ADMIN_URL, "--timeout", "0"]);
 
 labTests(import.meta.filename, () => {
-  let session: LabSession;
+  let lab: Lab;
   before(async () => {
     writeManifest(WORLD, [...guardedResources(), TIER, PEERS]);
     const agentEnv = { FELIX_MAXRULESETCOST: "200" };
-    session = await LabSession.start({ workDir: WORK_DIR, manifestDir: MANIFESTS, agentEnv });
-    await session.refresh();
+    lab = await Lab.start({ workDir: WORK_DIR, manifestDir: MANIFESTS, agentEnv });
+    await lab.refresh();
   });
-  after(() => session.stop());
+  after(() => lab.stop());
 
   /** Returns when Typha has every agent's ack. The node reports precede the acks, so `wait` needs no retry. */
   async function apply(policy: Resource): Promise<void> {
     writeManifest(POLICY, [policy]);
-    await session.refresh();
+    await lab.refresh();
   }
 
   for (const { name: limit, kinds, excess } of LIMITS)

@@ -7,7 +7,7 @@ import type { RawClient } from "./raw-client.ts";
 import { WAIT_OPTIONS, type BadInputFixture } from "./fixture.ts";
 
 function issueIdentities(fixture: BadInputFixture): Identities {
-  const { authority } = fixture.session.cluster.tls;
+  const { authority } = fixture.lab.tls;
   const other = new CertificateAuthority("Untrusted CA");
   const commonName = "typha-client";
   return {
@@ -54,8 +54,8 @@ export function clientTests(getFixture: () => BadInputFixture): void {
     results = Promise.allSettled(BAD_CLIENTS.map((badClient) => assertRejected(fixture, identities, badClient)));
     const address = parseAddress("192.0.2.3");
     assert.ok(address !== undefined);
-    fixture.session.cluster.network.addHost({ name: "host-c", addresses: [address] });
-    fixture.session.cluster.startAgent("host-c");
+    fixture.lab.network.addHost({ name: "host-c", addresses: [address] });
+    fixture.lab.startAgent("host-c");
     for (let i = 0; i < 3; i++) await fixture.applyValidEdit("while bad clients are connected");
     await waitFor(
       "a new agent is in sync",

@@ -5,9 +5,9 @@ import type { Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
 import type { ClientView, StatusView } from "@bulrush/proto/admin";
 import { fetchClients, fetchMetric, fetchStatus } from "../../harness/endpoints.ts";
-import { ADMIN_PORT } from "../../harness/lab/cluster.ts";
+import { Lab } from "../../harness/lab/lab.ts";
+import { ADMIN_PORT, WORK_DIR } from "../../harness/lab/layout.ts";
 import type { LabPod } from "../../harness/lab/network.ts";
-import { LabSession } from "../../harness/lab/session.ts";
 import type { Traffic, TrafficFlow, TrafficReport } from "../../harness/lab/traffic.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import {
@@ -15,7 +15,6 @@ import {
   guardedResources,
   nftGeneration,
   startGuardedTraffic,
-  WORK_DIR,
 } from "../../harness/lab/guarded-fixture.ts";
 import { runningPod } from "../../harness/resources.ts";
 
@@ -66,13 +65,13 @@ function edgeResources(): Resource[] {
 
 /** Test cluster that receives invalid input, with helpers to inspect its traffic, logs and metrics. */
 export class BadInputFixture {
-  readonly session: LabSession;
+  readonly lab: Lab;
   readonly manifestDir: string;
   readonly traffic: Traffic;
   #isAllowed = false;
 
-  private constructor(session: LabSession, manifestDir: string, traffic: Traffic) {
-    this.session = session;
+  private constructor(lab: Lab, manifestDir: string, traffic: Traffic) {
+    this.lab = lab;
     this.manifestDir = manifestDir;
     this.traffic = traffic;
   }
@@ -84,9 +83,9 @@ export class BadInputFixture {
     writeManifest(join(manifestDir, "gate.yaml"), GATE_POLICY);
     writeManifest(join(manifestDir, "edits.yaml"), togglePolicy(false));
     const typhaEnv = { TYPHA_SERVERHANDSHAKETIMEOUTSECS: "2" };
-    const session = await LabSession.start({ workDir: WORK_DIR, manifestDir, typhaEnv });
-    await session.refresh();
-    const { network } = session.cluster;
+    const lab = await Lab.start({ workDir: WORK_DIR, manifestDir, typhaEnv });
+    await lab.refresh();
+    const { network } = lab;
     const gate = network.pod("edge/gate");
     const address = gate?.plan.addresses[0];
     assert.ok(gate !== undefined && address !== undefined);
@@ -96,12 +95,12 @@ export class BadInputFixture {
       return from === undefined ? [] : [{ name, kind, from, to: gate.namespace, address, port: 8082 }];
     };
     const extraFlows = [...denied("bob", "connects"), ...denied("alice", "datagrams")];
-    return new BadInputFixture(session, manifestDir, await startGuardedTraffic(session, extraFlows));
+    return new BadInputFixture(lab, manifestDir, await startGuardedTraffic(lab, extraFlows));
   }
 
   async stop(): Promise<void> {
     await this.traffic.stop();
-    await this.session.stop();
+    await this.lab.stop();
   }
 
   file(name: string): string {
@@ -109,7 +108,7 @@ export class BadInputFixture {
   }
 
   pod(name: string): LabPod {
-    const found = this.session.cluster.network.pod(name);
+    const found = this.lab.network.pod(name);
     assert.ok(found !== undefined, `The lab has no pod ${name}`);
     return found;
   }
@@ -119,7 +118,7 @@ export class BadInputFixture {
     const address = this.pod(to).plan.addresses[0];
     assert.ok(address !== undefined);
     const probe = { from: this.pod(from).namespace, to: address, protocol: "TCP", port, expect: false } as const;
-    return (await this.session.cluster.prober.run([probe]))[0] === true;
+    return (await this.lab.prober.run([probe]))[0] === true;
   }
 
   /** Toggles a valid policy between allow and deny, and waits until probes show that the change is enforced. */
@@ -151,13 +150,13 @@ export class BadInputFixture {
 
   /** Returns the parsed log lines of Typha or an agent. */
   log(program: "typha" | `agent-${string}`): readonly Readonly<Record<string, unknown>>[] {
-    const { cluster } = this.session;
-    return (program === "typha" ? cluster.typha : cluster.agent(program.slice("agent-".length))).log();
+    const lab = this.lab;
+    return (program === "typha" ? lab.typha : lab.agent(program.slice("agent-".length))).log();
   }
 
   /** Returns the nftables generation IDs of both hosts, which change with every committed transaction. */
   generations(): string {
-    return ["host-a", "host-b"].map((host) => nftGeneration(this.session, host)).join();
+    return ["host-a", "host-b"].map((host) => nftGeneration(this.lab, host)).join();
   }
 
   /** Asserts that no denied packet has passed and no allowed flow has paused since the previous call. */

@@ -189,7 +189,7 @@ export function directoryTests(getFixture: () => BadInputFixture): void {
     const ids = (await fixture.clients()).map(({ connectionId }) => connectionId.replace(/^.*-/, ""));
     assert.deepEqual(ids, ["1", "2", "3"]);
     for (const host of ["host-a", "host-b"] as const) {
-      assert.ok(fixture.session.cluster.agent(host).isRunning);
+      assert.ok(fixture.lab.agent(host).isRunning);
       const lines = fixture.log(`agent-${host}`).filter(({ level }) => level === "error" || level === "fatal");
       assert.deepEqual(lines, []);
     }

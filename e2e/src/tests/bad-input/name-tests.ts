@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { parseAddress } from "@bulrush/ip";
 import { FaultProxy, waitFor } from "@bulrush/testkit";
 import type { ClientView } from "@bulrush/proto/admin";
-import { SYNC_PORT } from "../../harness/lab/cluster.ts";
+import { SYNC_PORT } from "../../harness/lab/layout.ts";
 import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
 import { WAIT_OPTIONS, type BadInputFixture } from "./fixture.ts";
 
@@ -14,7 +14,7 @@ const DUPLICATES = "bulrush_typha_duplicate_clients";
 function addHost(fixture: BadInputFixture, name: string, address: string): void {
   const parsed = parseAddress(address);
   assert.ok(parsed !== undefined);
-  fixture.session.cluster.network.addHost({ name, addresses: [parsed] });
+  fixture.lab.network.addHost({ name, addresses: [parsed] });
 }
 
 function isInSync(client: ClientView | undefined): boolean {
@@ -33,7 +33,7 @@ export function nameTests(getFixture: () => BadInputFixture): void {
     addHost(fixture, "host-d", "192.0.2.4");
     const [first] = await fixture.clients("host-b");
     assert.ok(first !== undefined);
-    const second = fixture.session.cluster.startAgent("host-d", { FELIX_FELIXHOSTNAME: "host-b" });
+    const second = fixture.lab.startAgent("host-d", { FELIX_FELIXHOSTNAME: "host-b" });
     await waitFor(
       "both agents are in sync",
       async () => {
@@ -78,7 +78,7 @@ export function nameTests(getFixture: () => BadInputFixture): void {
     });
     try {
       addHost(fixture, "host-e", "192.0.2.5");
-      const agent = fixture.session.cluster.startAgent("host-e", {
+      const agent = fixture.lab.startAgent("host-e", {
         FELIX_TYPHAADDR: `${FABRIC_ADDRESS}:${PROXY_PORT}`,
       });
       await waitFor("the agent is in sync", async () => isInSync((await fixture.clients("host-e"))[0]), WAIT_OPTIONS);

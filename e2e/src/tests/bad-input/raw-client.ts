@@ -4,7 +4,7 @@ import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { decodeServerMessage, type ServerMessage, SYNC_PATH, SYNC_SUBPROTOCOL } from "@bulrush/proto";
 import type { Identity } from "@bulrush/testkit";
-import { SYNC_PORT } from "../../harness/lab/cluster.ts";
+import { SYNC_PORT } from "../../harness/lab/layout.ts";
 import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
 import { FrameReader, OPCODE_BINARY } from "../../load/frame-reader.ts";
 

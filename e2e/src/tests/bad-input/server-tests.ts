@@ -4,7 +4,7 @@ import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources } from "@bulrush/convert";
 import type { KV } from "@bulrush/proto";
 import { CertificateAuthority, waitFor } from "@bulrush/testkit";
-import { SYNC_PORT } from "../../harness/lab/cluster.ts";
+import { SYNC_PORT } from "../../harness/lab/layout.ts";
 import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
 import { SERVER_NAME } from "../../harness/tls.ts";
 import { type BadServer, badServers } from "./bad-servers.ts";
@@ -50,17 +50,17 @@ export function serverTests(getFixture: () => BadInputFixture): void {
 
   void test("agents keep their rulesets and fail over to another Typha when servers misbehave", async () => {
     const fixture = getFixture();
-    const { cluster } = fixture.session;
-    const validIdentity = cluster.tls.server;
+    const lab = fixture.lab;
+    const validIdentity = lab.tls.server;
     const certificates = {
-      wrongName: cluster.tls.authority.issue({ commonName: "impostor" }),
+      wrongName: lab.tls.authority.issue({ commonName: "impostor" }),
       otherAuthority: new CertificateAuthority("Untrusted CA").issue({ commonName: SERVER_NAME }),
     };
     servers = badServers(await currentKVs(fixture));
     const before = fixture.generations();
     const { caFile } = validIdentity;
     const fakes: FakeServer[] = [];
-    await cluster.typha.stop("SIGKILL");
+    await lab.typha.stop("SIGKILL");
     for (const [i, { certificate, behavior }] of servers.entries()) {
       const identity = certificate === undefined ? validIdentity : certificates[certificate];
       fakes.push(await FakeServer.start({ port: portOf(i), identity, caFile, behavior }));
@@ -87,7 +87,7 @@ export function serverTests(getFixture: () => BadInputFixture): void {
       }),
     );
     try {
-      cluster.startTypha({ TYPHA_SERVERPORT: String(OTHER_PORT) });
+      lab.startTypha({ TYPHA_SERVERPORT: String(OTHER_PORT) });
       await waitFor(
         "each agent has tried its bad servers and synced with another Typha",
         async () => {
@@ -96,14 +96,14 @@ export function serverTests(getFixture: () => BadInputFixture): void {
             clients.some((client) => client.hostname === host && client.appliedSequence === client.serverSequence),
           );
         },
-        { timeoutMs: 60_000, diagnostics: () => HOSTS.map((host) => cluster.agent(host).logTail(8)).join("\n") },
+        { timeoutMs: 60_000, diagnostics: () => HOSTS.map((host) => lab.agent(host).logTail(8)).join("\n") },
       );
     } finally {
       for (const fake of fakes) await fake.close();
     }
     fixture.checkTraffic("bad servers");
     assert.equal(fixture.generations(), before);
-    for (const host of HOSTS) assert.ok(cluster.agent(host).isRunning, `The agent on ${host} has exited`);
+    for (const host of HOSTS) assert.ok(lab.agent(host).isRunning, `The agent on ${host} has exited`);
     await fixture.applyValidEdit("after bad servers");
     fixture.checkTraffic("after bad servers");
   });

@@ -12,9 +12,9 @@ import type { Resource } from "@bulrush/model";
 import { BUCKET_MS, floorTo } from "@bulrush/proto/flows";
 import { waitFor } from "@bulrush/testkit";
 import { fetchFlows } from "../../harness/endpoints.ts";
-import { WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { Lab } from "../../harness/lab/lab.ts";
+import { WORK_DIR } from "../../harness/lab/layout.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
-import { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { MANAGER_PORT, MANAGER_URL } from "../../harness/manager.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
@@ -81,8 +81,8 @@ function writeStage(stage: Stage): void {
 }
 
 /** Makes each call of the application once, and checks that only `broken` fails. */
-async function makeCalls({ cluster }: LabSession, stage: Stage, broken: string): Promise<void> {
-  const labPod = (app: string) => must(cluster.network.pod(`store/${podOf(app, stage).metadata.name}`), app);
+async function makeCalls(lab: Lab, stage: Stage, broken: string): Promise<void> {
+  const labPod = (app: string) => must(lab.network.pod(`store/${podOf(app, stage).metadata.name}`), app);
   const probes = CALLS.map(({ from, to }) => ({
     from: labPod(from).namespace,
     to: must(labPod(to).plan.addresses[0], "an address"),
@@ -91,20 +91,20 @@ async function makeCalls({ cluster }: LabSession, stage: Stage, broken: string):
     expect: `${from} → ${to}` !== broken,
   }));
   assert.deepEqual(
-    await cluster.prober.run(probes),
+    await lab.prober.run(probes),
     probes.map(({ expect }) => expect),
   );
 }
 
 /** Applies a stage, and makes calls until the record has its outcome for each of them. `broken` is the one that fails. */
-async function runStage(session: LabSession, stage: Stage, broken = ""): Promise<void> {
+async function runStage(lab: Lab, stage: Stage, broken = ""): Promise<void> {
   writeStage(stage);
-  const { appliedAtMs } = await session.refresh();
+  const { appliedAtMs } = await lab.refresh();
   // In the screenshot, a whole bucket of the timeline separates the two denials.
   const screenshotEndMs = broken === "" ? floorTo(appliedAtMs, BUCKET_MS) + 2 * BUCKET_MS : appliedAtMs + 45_000;
   const endMs = TAKES_SCREENSHOT ? screenshotEndMs : 0;
   const isRecorded = async (): Promise<void> => {
-    await makeCalls(session, stage, broken);
+    await makeCalls(lab, stage, broken);
     assert.ok(Date.now() >= endMs);
     const { flows } = await fetchFlows(MANAGER_PORT, { namespaces: ["store"] });
     const recorded = flows
@@ -117,7 +117,7 @@ async function runStage(session: LabSession, stage: Stage, broken = ""): Promise
       );
   };
   const timeoutMs = 120_000 + (TAKES_SCREENSHOT ? 2 * BUCKET_MS : 0);
-  const diagnostics = (): string => session.cluster.logs();
+  const diagnostics = (): string => lab.logs();
   await waitFor("the record has every call", isRecorded, { intervalMs: 1000, timeoutMs, diagnostics });
 }
 
@@ -128,15 +128,15 @@ function defineTests(): void {
     await buildConsole(site);
     const installed = { databaseClients: ["checkout"], isRolledOut: false };
     writeStage(installed);
-    const session = await LabSession.start({ workDir: WORK_DIR, manifestDir: MANIFEST_DIR });
-    t.after(() => session.stop());
-    await session.cluster.startManager({ MANAGER_CONSOLEDIR: site });
+    const lab = await Lab.start({ workDir: WORK_DIR, manifestDir: MANIFEST_DIR });
+    t.after(() => lab.stop());
+    await lab.startManager({ MANAGER_CONSOLEDIR: site });
 
-    await runStage(session, installed, "backup → postgresql");
+    await runStage(lab, installed, "backup → postgresql");
     const repaired = { ...installed, databaseClients: ["checkout", "backup"] };
     const repairMs = Date.now();
-    await runStage(session, repaired);
-    await runStage(session, { ...repaired, isRolledOut: true }, "checkout → payment");
+    await runStage(lab, repaired);
+    await runStage(lab, { ...repaired, isRolledOut: true }, "checkout → payment");
     const recordedMs = Date.now();
 
     const page = await launchPage();

@@ -11,7 +11,7 @@ import { buildBundle } from "../../harness/bundle.ts";
 import { getInside } from "../../harness/cluster/namespace-http.ts";
 import { goVersion } from "../../harness/kube/binaries.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
-import { StandaloneAgentLab } from "../../harness/lab/standalone-agent.ts";
+import { Lab } from "../../harness/lab/lab.ts";
 import { Program } from "../../harness/program.ts";
 import { otlpReceiverBinary } from "../../harness/real-cluster/tools.ts";
 import { calico } from "../../harness/resources.ts";
@@ -47,11 +47,13 @@ labTests(import.meta.filename, () => {
       OTEL_RESOURCE_ATTRIBUTES: "k8s.cluster.name=lab",
     };
     const hosts = [host("oak", "192.0.2.1"), host("elm", "192.0.2.2")] as const;
-    const lab = new StandaloneAgentLab(
+    const lab = new Lab({
+      typhas: 0,
       hosts,
-      { FELIX_FLOWLOGSFLUSHINTERVAL: "1", FELIX_PROMETHEUSMETRICSENABLED: "true" },
-      { bundle: await buildBundle(), dropTimeoutMs: 300 },
-    );
+      agentEnv: { FELIX_FLOWLOGSFLUSHINTERVAL: "1", FELIX_PROMETHEUSMETRICSENABLED: "true" },
+      bundle: await buildBundle(),
+      probeTimeouts: { dropTimeoutMs: 300 },
+    });
     t.after(() => lab.stop());
     const { namespace } = must(lab.network.host("oak"), "oak");
     for (const port of [LOST, QUEUED, DENIED, ADDED]) lab.prober.serve(namespace, "TCP", port);
@@ -66,8 +68,8 @@ labTests(import.meta.filename, () => {
       lab.waitForVerdicts(`port ${port}`, [lab.probe("elm", "oak", "TCP", port, port !== DENIED)]);
     lab.disableForwarding();
     allow(LOST);
-    const { program: manager } = await lab.startManager(env);
-    lab.start();
+    const manager = await lab.startManager(env);
+    lab.startAgent();
     await lab.waitUntilReady();
     const until = (description: string, check: () => void) => waitFor(description, check, manager.whileRunning);
 

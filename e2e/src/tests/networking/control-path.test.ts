@@ -9,11 +9,10 @@ import type { Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
 import { getInside } from "../../harness/cluster/namespace-http.ts";
 import { fetchClients } from "../../harness/endpoints.ts";
-import { ADMIN_PORT, SYNC_PORT } from "../../harness/lab/cluster.ts";
-import { WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { Lab } from "../../harness/lab/lab.ts";
+import { ADMIN_PORT, SYNC_PORT, WORK_DIR } from "../../harness/lab/layout.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
-import { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { Program } from "../../harness/program.ts";
 import { typhaTlsEnv } from "../../harness/tls.ts";
@@ -44,13 +43,13 @@ const OVER_TYPHA = claim("198.18.255.0/29");
 
 labTests(import.meta.filename, () => {
   describe("the control path", () => {
-    let session: LabSession;
-    const namespaceOf = (host: string) => must(session.cluster.network.host(host), host).namespace;
+    let lab: Lab;
+    const namespaceOf = (host: string) => must(lab.network.host(host), host).namespace;
     const on = (host: string, command: string, input = ""): string =>
       execFileSync("nsenter", [`--net=${namespaceOf(host).path}`, ...command.split(" ")], { encoding: "utf8", input });
     const routeTo = (address: string, host = A.name): string => on(host, `ip route get ${address}`);
     const until = (what: string, check: () => void | Promise<void>): Promise<unknown> =>
-      waitFor(what, check, { timeoutMs: 180_000, diagnostics: () => session.cluster.logs() });
+      waitFor(what, check, { timeoutMs: 180_000, diagnostics: () => lab.logs() });
     const untilConnected = (value: 0 | 1): Promise<unknown> =>
       until(`bulrush_source_connected is ${value}`, async () => {
         const { text } = await getInside(namespaceOf(A.name), METRICS_PORT, "/metrics");
@@ -59,12 +58,12 @@ labTests(import.meta.filename, () => {
     const write = (resources: readonly Resource[]): void => writeManifest(join(MANIFESTS, "world.json"), resources);
     const apply = async (resources: readonly Resource[]): Promise<void> => {
       write(resources);
-      await session.refresh();
+      await lab.refresh();
     };
     const restart = async (whileStopped: () => void, env: Record<string, string> = {}): Promise<void> => {
-      await session.cluster.agent(A.name).stop();
+      await lab.agent(A.name).stop();
       whileStopped();
-      session.cluster.startAgent(A.name, env);
+      lab.startAgent(A.name, env);
       await untilConnected(1);
     };
     const refusals = async (): Promise<string[]> => {
@@ -78,10 +77,10 @@ labTests(import.meta.filename, () => {
     before(async () => {
       write(WORLD);
       const agentEnv = { FELIX_PROMETHEUSMETRICSENABLED: "true", FELIX_PROMETHEUSMETRICSPORT: String(METRICS_PORT) };
-      session = await LabSession.start({ workDir: WORK_DIR, manifestDir: MANIFESTS, agentEnv });
-      await session.refresh();
+      lab = await Lab.start({ workDir: WORK_DIR, manifestDir: MANIFESTS, agentEnv });
+      await lab.refresh();
     }, OPTIONS);
-    after(() => session.stop());
+    after(() => lab.stop());
 
     it("survives a Node whose tunnel address is Typha's", OPTIONS, async () => {
       const hostile = JSON.stringify(WORLD).replace(
@@ -104,7 +103,7 @@ labTests(import.meta.filename, () => {
         for (const address of [FABRIC_ADDRESS, peer.ip, peer.ip6]) assert.match(routeTo(address, host.name), UPLINK);
       for (const address of [NEIGHBOR, "192.0.2.3", "2001:db8::3"]) assert.match(routeTo(address), TUNNEL);
       assert.deepEqual(
-        (await session.probeAll()).filter(({ connects }) => !connects),
+        (await lab.probeAll()).filter(({ connects }) => !connects),
         [],
       );
       assert.ok(
@@ -113,7 +112,7 @@ labTests(import.meta.filename, () => {
         ),
       );
       assert.ok(
-        session.cluster
+        lab
           .agent(A.name)
           .log()
           .some((record) => JSON.stringify(record).includes("AddressRefused")),
@@ -164,7 +163,7 @@ labTests(import.meta.filename, () => {
 
     it("reaches a Typha that is a pod through the tunnel", OPTIONS, async (t) => {
       const address = "10.65.2.2";
-      const { network, store, tls } = session.cluster;
+      const { network, store, tls } = lab;
       // Without the fabric's route, only the tunnel leads to the pod.
       execFileSync("ip", ["route", "del", address]);
       const typha = Program.start({

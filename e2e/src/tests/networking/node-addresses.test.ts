@@ -11,11 +11,11 @@ import type { Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
 import { type ExpectedProbe, mismatches, waitForVerdicts } from "../../harness/lab/cells.ts";
-import { WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { Lab } from "../../harness/lab/lab.ts";
+import { WORK_DIR } from "../../harness/lab/layout.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import type { NetNamespace } from "../../harness/lab/namespace.ts";
 import { FABRIC_MAC } from "../../harness/lab/network.ts";
-import { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { ip, serveClientAddress, sourceSeenBy } from "./test-node.ts";
@@ -66,13 +66,13 @@ function withNodeLabels(name: string, labels: Record<string, string>): Resource[
 }
 
 labTests(import.meta.filename, () => {
-  let session: LabSession;
-  const host = (name: string): NetNamespace => must(session.cluster.network.host(name), name).namespace;
-  const pod = (name: string): NetNamespace => must(session.cluster.network.pod(name), name).namespace;
+  let lab: Lab;
+  const host = (name: string): NetNamespace => must(lab.network.host(name), name).namespace;
+  const pod = (name: string): NetNamespace => must(lab.network.pod(name), name).namespace;
 
   async function apply(resources: readonly Resource[]): Promise<void> {
     writeManifest(join(MANIFESTS, "world.json"), resources);
-    assert.deepEqual((await session.refresh()).problems, []);
+    assert.deepEqual((await lab.refresh()).problems, []);
   }
 
   function probes(addresses: readonly string[], protocol: ExpectedProbe["protocol"], port: number, connects: boolean) {
@@ -92,36 +92,35 @@ labTests(import.meta.filename, () => {
   before(async () => {
     writeManifest(join(MANIFESTS, "world.json"), world(ALWAYS));
     const agentEnv = { FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT" };
-    session = await LabSession.start({ workDir: WORK_DIR, manifestDir: MANIFESTS, agentEnv });
-    await session.refresh();
+    lab = await Lab.start({ workDir: WORK_DIR, manifestDir: MANIFESTS, agentEnv });
+    await lab.refresh();
     for (const [name, addresses] of Object.entries({ ...UNLISTED, "kube-ipvs0": [SERVICE_ADDRESS] }))
       addDevice(name, addresses);
-    for (const { name } of HOSTS)
-      for (const port of [53, KUBELET_PORT]) session.cluster.prober.serve(host(name), "TCP", port);
-    for (const { namespace } of session.cluster.network.pods) namespace.run(serveClientAddress);
+    for (const { name } of HOSTS) for (const port of [53, KUBELET_PORT]) lab.prober.serve(host(name), "TCP", port);
+    for (const { namespace } of lab.network.pods) namespace.run(serveClientAddress);
   });
-  after(() => session.stop());
+  after(() => lab.stop());
 
   test("the example policy closes the kubelet's port at every address of a node", OPTIONS, async (t) => {
     const addresses = [
       ...HOSTS.flatMap(({ ip: v4, ip6, tunnel, tunnel6 }) => [v4, ip6, tunnel, tunnel6]),
       ...Object.values(UNLISTED).flat(),
     ];
-    await waitForVerdicts("all addresses answer", session.cluster.prober, probes(addresses, "TCP", KUBELET_PORT, true));
+    await waitForVerdicts("all addresses answer", lab.prober, probes(addresses, "TCP", KUBELET_PORT, true));
     const example = join(MANIFESTS, "example.yaml");
     const text = readFileSync(join(REPOSITORY, "deploy/examples/node-peers.yaml"), "utf8");
     writeFileSync(example, text.replace("name: lab", "name: world"));
     t.after(() => rmSync(example));
     await apply(world(ALWAYS));
     const expected = [...probes(addresses, "TCP", KUBELET_PORT, false), ...probes(addresses, "TCP", 53, true)];
-    assert.deepEqual(await mismatches(session.cluster.prober, expected), []);
+    assert.deepEqual(await mismatches(lab.prober, expected), []);
 
     addDevice("eth1", ["198.51.100.1"]);
     const added = [
       ...probes(["198.51.100.1"], "TCP", KUBELET_PORT, false),
       ...probes(["198.51.100.1"], "TCP", 53, true),
     ];
-    await waitForVerdicts("a new address is covered", session.cluster.prober, added);
+    await waitForVerdicts("a new address is covered", lab.prober, added);
   });
 
   test(
@@ -139,7 +138,7 @@ labTests(import.meta.filename, () => {
           ...probes([A.ip, A.tunnel], "TCP", 53, isOpen),
           ...probes([SERVICE_ADDRESS], "TCP", KUBELET_PORT, true),
         ];
-        assert.deepEqual(await mismatches(session.cluster.prober, expected), [], selected.name);
+        assert.deepEqual(await mismatches(lab.prober, expected), [], selected.name);
         const linkLocal = pod("world/client-host-a").run(() =>
           execa("bash", ["--norc", "-c", `: </dev/tcp/${LINK_LOCAL}/${KUBELET_PORT}`], {
             timeout: isOpen ? 60_000 : 3000,
@@ -161,9 +160,7 @@ labTests(import.meta.filename, () => {
         host(from.name).run(() =>
           ip(...[to.ip, to.ip6].map((next) => `neigh replace ${next} lladdr ${FABRIC_MAC} dev eth0`)),
         );
-      const targets = HOSTS.flatMap(
-        ({ name }) => must(session.cluster.network.pod(`world/server-${name}`), name).plan.addresses,
-      );
+      const targets = HOSTS.flatMap(({ name }) => must(lab.network.pod(`world/server-${name}`), name).plan.addresses);
       const explain = (resources: readonly Resource[], address: string) => {
         const explainer = new Explainer();
         explainer.update(convertResources(resources).updates);
@@ -187,7 +184,7 @@ labTests(import.meta.filename, () => {
           const connects = explain(resources, description).verdict === "allow";
           return { from: host(B.name), to, protocol: "TCP", port: 80, connects, description };
         });
-        assert.deepEqual(await mismatches(session.cluster.prober, expected), [], cidrs.join());
+        assert.deepEqual(await mismatches(lab.prober, expected), [], cidrs.join());
       }
     });
 });

@@ -1,7 +1,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Resource } from "@bulrush/model";
-import { LabSession } from "../../harness/lab/session.ts";
+import { Lab } from "../../harness/lab/lab.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { runningPod } from "../../harness/resources.ts";
 
@@ -115,11 +115,11 @@ export function vxlanResources(options: VxlanFixtureOptions): Resource[] {
 }
 
 /** Starts the two-host VXLAN test cluster and waits until every agent has programmed its policy. */
-export async function startVxlanFixture(workDir: string, options: VxlanFixtureOptions): Promise<LabSession> {
+export async function startVxlanFixture(workDir: string, options: VxlanFixtureOptions): Promise<Lab> {
   const manifestDir = join(workDir, "manifests");
   mkdirSync(manifestDir, { recursive: true });
   writeManifest(join(manifestDir, "world.json"), vxlanResources(options));
-  const session = await LabSession.start({ workDir, manifestDir });
-  await session.refresh();
-  return session;
+  const lab = await Lab.start({ workDir, manifestDir });
+  await lab.refresh();
+  return lab;
 }

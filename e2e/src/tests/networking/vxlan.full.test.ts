@@ -9,9 +9,9 @@ import { openRouteConnection } from "@bulrush/netlink";
 import { waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
 import { fetchMetricLines } from "../../harness/endpoints.ts";
-import { ADMIN_URL } from "../../harness/lab/cluster.ts";
+import type { Lab } from "../../harness/lab/lab.ts";
+import { ADMIN_URL } from "../../harness/lab/layout.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
-import type { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { CTL } from "../../harness/paths.ts";
 import { runningPod } from "../../harness/resources.ts";
@@ -25,16 +25,16 @@ function run(command: string, input = ""): string {
 }
 
 /** Runs a command in a host's network namespace and returns its output. */
-function onHost(session: LabSession, name: string, command: string): string {
-  const host = session.cluster.network.host(name);
+function onHost(lab: Lab, name: string, command: string): string {
+  const host = lab.network.host(name);
   assert.ok(host !== undefined);
   return run(`nsenter --net=${host.namespace.path} ${command}`);
 }
 
 /** Removes the pod routes from the underlay network, so that only encapsulated pod traffic can cross hosts. */
-function removeUnderlayPodRoutes(session: LabSession): void {
+function removeUnderlayPodRoutes(lab: Lab): void {
   const fabric = openRouteConnection();
-  for (const { plan } of session.cluster.network.pods)
+  for (const { plan } of lab.network.pods)
     for (const address of plan.addresses) {
       const destination = `${formatAddress(address)}/${address.family === 4 ? 32 : 128}`;
       fabric.apply([{ kind: "delete-route", route: { destination } }]);
@@ -59,8 +59,8 @@ function counts(family: "ip" | "ip6"): { tunnel: number; plain: number } {
  * Probes all pod pairs on every address and port. Returns the results that contradict the policy, which allows only
  * traffic from client pods.
  */
-async function findPolicyViolations(session: LabSession): Promise<string[]> {
-  const { network, prober } = session.cluster;
+async function findPolicyViolations(lab: Lab): Promise<string[]> {
+  const { network, prober } = lab;
   const probes = network.pods.flatMap((from) =>
     network.pods
       .filter((to) => to !== from)
@@ -89,11 +89,11 @@ async function findPolicyViolations(session: LabSession): Promise<string[]> {
 
 labTests(import.meta.filename, () => {
   describe("VXLAN between two hosts", () => {
-    let session: LabSession;
+    let lab: Lab;
 
     before(async () => {
-      session = await startVxlanFixture("/run/bulrush", OPTIONS);
-      removeUnderlayPodRoutes(session);
+      lab = await startVxlanFixture("/run/bulrush", OPTIONS);
+      removeUnderlayPodRoutes(lab);
       run("nft -f -", COUNTERS);
       for (const [i, { name }] of HOSTS.entries()) {
         const other = HOSTS[1 - i];
@@ -101,17 +101,17 @@ labTests(import.meta.filename, () => {
         await waitFor(
           `${name} has its routes`,
           () => {
-            const [ipv4, ipv6] = [onHost(session, name, "ip route"), onHost(session, name, "ip -6 route")];
+            const [ipv4, ipv6] = [onHost(lab, name, "ip route"), onHost(lab, name, "ip -6 route")];
             return ipv4.includes(`${other.block} via`) && ipv6.includes(`${other.block6} via`);
           },
           { timeoutMs: 30_000 },
         );
       }
     });
-    after(() => session.stop());
+    after(() => lab.stop());
 
     it("enforces policy and encapsulates all cross-host pod traffic for IPv4, IPv6, TCP and UDP", async () => {
-      assert.deepEqual(await findPolicyViolations(session), []);
+      assert.deepEqual(await findPolicyViolations(lab), []);
       for (const family of ["ip", "ip6"] as const) {
         const { plain, tunnel } = counts(family);
         assert.ok(tunnel > 0, `No ${family} packets were encapsulated`);
@@ -121,26 +121,23 @@ labTests(import.meta.filename, () => {
 
     it("programs VXLAN devices, routes and blackhole routes for the IPAM blocks", () => {
       const [{ name, ip, block, block6 }, other] = HOSTS;
-      const routes = onHost(session, name, "ip route");
+      const routes = onHost(lab, name, "ip route");
       assert.match(routes, new RegExp(`^${other.block} via ${other.tunnel} dev vxlan.calico proto 80 onlink`, "m"));
       assert.match(routes, new RegExp(`^blackhole ${block} proto 80`, "m"));
-      const routes6 = onHost(session, name, "ip -6 route");
+      const routes6 = onHost(lab, name, "ip -6 route");
       assert.match(routes6, new RegExp(`^${other.block6} via ${other.tunnel6} dev vxlan-v6.calico proto 80`, "m"));
       assert.match(routes6, new RegExp(`^blackhole ${block6} dev lo proto 80`, "m"));
-      assert.match(
-        onHost(session, name, "ip -d link show vxlan.calico"),
-        new RegExp(`vxlan id 4096 local ${ip} dev eth0`),
-      );
-      assert.match(onHost(session, name, "ip addr show vxlan.calico"), /mtu 1450/);
-      assert.match(onHost(session, name, "ip addr show vxlan-v6.calico"), /mtu 1430/);
+      assert.match(onHost(lab, name, "ip -d link show vxlan.calico"), new RegExp(`vxlan id 4096 local ${ip} dev eth0`));
+      assert.match(onHost(lab, name, "ip addr show vxlan.calico"), /mtu 1450/);
+      assert.match(onHost(lab, name, "ip addr show vxlan-v6.calico"), /mtu 1430/);
     });
 
     it("accepts VXLAN packets from the other host and applies policy to host-to-pod traffic", async () => {
       const [from, to] = HOSTS;
-      const host = session.cluster.network.host(from.name);
-      const server = session.cluster.network.pod(`world/client-${to.name}`);
+      const host = lab.network.host(from.name);
+      const server = lab.network.pod(`world/client-${to.name}`);
       assert.ok(host !== undefined && server !== undefined);
-      const results = await session.cluster.prober.run(
+      const results = await lab.prober.run(
         server.plan.addresses.map((address) => ({
           from: host.namespace,
           to: address,
@@ -152,7 +149,7 @@ labTests(import.meta.filename, () => {
       // Policy denies the probes because a host is not a client pod. The rule counter shows that VXLAN packets arrived.
       assert.deepEqual(results, [false, false]);
       assert.match(
-        onHost(session, to.name, "nft list chain ip calico filter-cali-INPUT"),
+        onHost(lab, to.name, "nft list chain ip calico filter-cali-INPUT"),
         /packets [1-9]\d* .*Allow IPv4 VXLAN/s,
       );
     });
@@ -160,9 +157,7 @@ labTests(import.meta.filename, () => {
     it("ignores and reports a Node that claims the addresses of other hosts and their pods", async () => {
       const [victim, other] = HOSTS;
       const kernelState = (): string[] =>
-        ["ip route", "ip -6 route", "bridge fdb show dev vxlan.calico"].map((show) =>
-          onHost(session, other.name, show),
-        );
+        ["ip route", "ip -6 route", "bridge fdb show dev vxlan.calico"].map((show) => onHost(lab, other.name, show));
       const before = kernelState();
       const podAddress = victim.tunnel.replace(/0$/, "2");
       const annotations = {
@@ -188,9 +183,9 @@ labTests(import.meta.filename, () => {
       ];
       await waitFor("Typha reports the claims", async () => assert.deepEqual(await conflicts(), expected));
       const { updates } = convertResources([...vxlanResources(OPTIONS), intruder, thief].map(applyDefaults));
-      await session.waitForSync(updates);
+      await lab.waitForSync(updates);
       assert.deepEqual(kernelState(), before);
-      assert.deepEqual(await findPolicyViolations(session), []);
+      assert.deepEqual(await findPolicyViolations(lab), []);
       const message = `Node a: Tunnel address ${podAddress} is allocated to node ${victim.name}; it is ignored`;
       assert.ok(readFileSync("/run/bulrush/typha.log", "utf8").includes(message));
       const status = ["--conditions=bulrush-source", CTL, "status", "--admin", ADMIN_URL];
@@ -200,33 +195,33 @@ labTests(import.meta.filename, () => {
     });
 
     it("keeps pods connected and the VXLAN device unchanged when both agents are killed and restarted", async () => {
-      await Promise.all(HOSTS.map(({ name }) => session.cluster.agent(name).stop("SIGKILL")));
-      assert.deepEqual(await findPolicyViolations(session), []);
-      const before = HOSTS.map(({ name }) => onHost(session, name, "ip -d link show vxlan.calico"));
-      for (const { name } of HOSTS) session.cluster.startAgent(name);
-      await session.refresh();
-      assert.deepEqual(await findPolicyViolations(session), []);
+      await Promise.all(HOSTS.map(({ name }) => lab.agent(name).stop("SIGKILL")));
+      assert.deepEqual(await findPolicyViolations(lab), []);
+      const before = HOSTS.map(({ name }) => onHost(lab, name, "ip -d link show vxlan.calico"));
+      for (const { name } of HOSTS) lab.startAgent(name);
+      await lab.refresh();
+      assert.deepEqual(await findPolicyViolations(lab), []);
       assert.deepEqual(
-        HOSTS.map(({ name }) => onHost(session, name, "ip -d link show vxlan.calico")),
+        HOSTS.map(({ name }) => onHost(lab, name, "ip -d link show vxlan.calico")),
         before,
       );
     });
 
     it("restores a VXLAN device or FDB entry that another process deleted", async () => {
       const [{ name }, other] = HOSTS;
-      const entries = (): string => onHost(session, name, "bridge fdb show dev vxlan.calico");
-      onHost(session, name, "ip link del vxlan.calico");
+      const entries = (): string => onHost(lab, name, "bridge fdb show dev vxlan.calico");
+      onHost(lab, name, "ip link del vxlan.calico");
       await waitFor(
         "the VXLAN device and its route are restored",
-        () => onHost(session, name, "ip route").includes(`${other.block} via ${other.tunnel} dev vxlan.calico`),
+        () => onHost(lab, name, "ip route").includes(`${other.block} via ${other.tunnel} dev vxlan.calico`),
         { timeoutMs: 30_000 },
       );
       await waitFor("the FDB entries are restored", () => entries().includes(`dst ${other.ip}`), { timeoutMs: 30_000 });
-      assert.deepEqual(await findPolicyViolations(session), []);
+      assert.deepEqual(await findPolicyViolations(lab), []);
       const [mac = ""] = entries().split(" ");
-      onHost(session, name, `bridge fdb del ${mac} dev vxlan.calico dst ${other.ip} self`);
+      onHost(lab, name, `bridge fdb del ${mac} dev vxlan.calico dst ${other.ip} self`);
       await waitFor("the FDB entry is restored", () => entries().includes(`dst ${other.ip}`), { timeoutMs: 30_000 });
-      assert.deepEqual(await findPolicyViolations(session), []);
+      assert.deepEqual(await findPolicyViolations(lab), []);
     });
   });
 });

@@ -8,7 +8,7 @@ import { execa } from "execa";
 import { fetchMetric } from "../../harness/endpoints.ts";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";
-import { WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { WORK_DIR } from "../../harness/lab/layout.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { LabNetwork } from "../../harness/lab/network.ts";
 import { CTL } from "../../harness/paths.ts";

@@ -9,8 +9,8 @@ import { parseAddress } from "@bulrush/ip";
 import { waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
 import { fetchClients } from "../../harness/endpoints.ts";
-import { ADMIN_PORT, ADMIN_URL, LabCluster } from "../../harness/lab/cluster.ts";
-import { WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { Lab } from "../../harness/lab/lab.ts";
+import { ADMIN_PORT, ADMIN_URL, WORK_DIR } from "../../harness/lab/layout.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { CTL } from "../../harness/paths.ts";
@@ -20,7 +20,7 @@ labTests(import.meta.filename, () => {
   test("only an agent that allocates tunnel addresses opens the stream, and it also allocates without Typha", async (t) => {
     const manifestDir = join(WORK_DIR, "manifests");
     mkdirSync(manifestDir, { recursive: true });
-    const cluster = await LabCluster.create({ workDir: WORK_DIR, manifestDir });
+    const cluster = await Lab.create({ workDir: WORK_DIR, manifestDir });
     t.after(() => cluster.stop());
     for (const [i, name] of ["on", "off"].entries()) {
       const address = `192.0.2.${i + 1}`;

@@ -10,7 +10,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { Resource } from "@bulrush/model";
-import { WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { WORK_DIR } from "../../harness/lab/layout.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { Program } from "../../harness/program.ts";
 import { NODE_LOCAL_DNS, nodeLocalCorefile, nodeLocalScript } from "../../harness/real-cluster/node-local-dns.ts";

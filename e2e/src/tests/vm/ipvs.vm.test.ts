@@ -193,12 +193,12 @@ function defineTests(): void {
 
   test("policy applies from the first packet when the proxy starts after the agent", async () => {
     // A stopped agent cannot react to the proxy.
-    lab.agent.child.kill("SIGSTOP");
+    lab.agent().child.kill("SIGSTOP");
     try {
       startIpvsProxy(lab, NODE, SERVICES);
       await assertVerdicts(everyPath(podPoliciesAllow));
     } finally {
-      lab.agent.child.kill("SIGCONT");
+      lab.agent().child.kill("SIGCONT");
     }
     await lab.waitUntilReady();
   });
@@ -305,7 +305,7 @@ function defineTests(): void {
   });
 
   test("the startup block covers Service traffic to pods, except from the host", async () => {
-    await lab.agent.stop();
+    await lab.agent().stop();
     lab.shell(NODE, "nft 'delete table ip calico; delete table ip6 calico'");
     const nft = lab.namespaceOf(NODE).run(openNftConnection);
     blockWorkloads(nft, { interfacePrefixes: ["cali"], podCidrs: ["10.65.0.0/16", "fd65::/16"] });

@@ -144,7 +144,7 @@ function defineTests(): void {
   test("keeps enforcing during a restart, keeps a connection, and applies the change that it missed", async () => {
     const { server } = BRIDGE;
     using stream = await lab.connect({ from: PTP.client, server, address: server.addresses[4], port: STREAM_PORT });
-    await lab.agent.stop("SIGKILL");
+    await lab.agent().stop("SIGKILL");
     allowPort(SECOND_PORT);
     await assertVerdicts(policyProbes(FIRST_PORT));
     await lab.startAgents(NODE);

@@ -136,7 +136,7 @@ function defineTests(): void {
     lab.connect({ from: A.client, address: B.server.addresses[family], port: STREAM, server: B.server, protocol });
 
   async function assertSources(): Promise<void> {
-    const { resources } = await loadManifests(lab.directory);
+    const { resources } = await loadManifests(lab.manifestDir);
     const explainer = new Explainer();
     explainer.update(convertResources(resources.map(({ resource }) => resource)).updates);
     for (const address of Object.values(B.server.addresses)) {
@@ -184,7 +184,7 @@ function defineTests(): void {
 
   test("IPIP carries IPv4 pod traffic, and policy applies to it", async () => {
     await assertTraffic({ 4: "tunl0", 6: "eth0" }, ["plain6", "ipip"]);
-    for (const { name } of NODES) assert.doesNotMatch(lab.agentOf(name).logTail(100), /Failed to/);
+    for (const { name } of NODES) assert.doesNotMatch(lab.agent(name).logTail(100), /Failed to/);
     assert.match(lab.shell(A, "ip address show tunl0"), new RegExp(`mtu 1480 .* inet ${A.ipip.addresses[4]}/32`, "s"));
   });
 
@@ -212,7 +212,7 @@ function defineTests(): void {
   test("a WireGuard connection survives a restart of the agent and the deletion of the device", async () => {
     using connection = await stream(4);
     const kinds = await kindsDuring(async () => {
-      await lab.restart(A.name);
+      await lab.restartAgent(A.name);
       connection.exchange();
     });
     assert.deepEqual(

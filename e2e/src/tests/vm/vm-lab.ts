@@ -20,7 +20,7 @@ import {
   startConnect,
 } from "../../harness/lab/posix.ts";
 import { openTransportSocket, type ProberOptions } from "../../harness/lab/prober.ts";
-import { StandaloneAgentLab } from "../../harness/lab/standalone-agent.ts";
+import { Lab } from "../../harness/lab/lab.ts";
 import { runningPod } from "../../harness/resources.ts";
 
 export const FAMILIES: readonly Family[] = [4, 6];
@@ -82,16 +82,22 @@ function hostPlan({ addresses, name }: Peer): HostPlan {
   return { name, addresses: Object.values(addresses).map(addressOf) };
 }
 
-/** A dual-stack {@link StandaloneAgentLab} for the guest of `npm run test:vm`. Its peers use real SCTP sockets. */
-export class VmLab extends StandaloneAgentLab {
+/** A standalone, dual-stack {@link Lab} for the guest of `npm run test:vm`. Its peers use real SCTP sockets. */
+export class VmLab extends Lab {
   readonly #namespaces = new Map<string, NetNamespace>();
 
   constructor(
-    [first, ...others]: readonly [Peer, ...Peer[]],
+    peers: readonly [Peer, ...Peer[]],
     env: Readonly<Record<string, string>> = {},
     timeouts: ProberOptions = {},
   ) {
-    super([hostPlan(first), ...others.map(hostPlan)], env, { ...PROBE_TIMEOUTS, ...timeouts, wait: WAIT });
+    super({
+      typhas: 0,
+      hosts: peers.map(hostPlan),
+      agentEnv: env,
+      probeTimeouts: { ...PROBE_TIMEOUTS, ...timeouts },
+      wait: WAIT,
+    });
     for (const { namespace, plan } of this.network.hosts) this.register(plan.name, namespace);
   }
 
@@ -134,14 +140,14 @@ export class VmLab extends StandaloneAgentLab {
   async startAgents(...hosts: readonly Peer[]): Promise<void> {
     for (const { name } of hosts) {
       process.stdout.write(`Starting the agent on ${name}\n`);
-      this.start(name);
+      this.startAgent(name);
       await this.waitUntilReady(name);
     }
   }
 
   /** Waits for the agent on `host` to make `check` pass. */
   async waitForAgent(host: Peer, description: string, check: () => boolean): Promise<void> {
-    await waitFor(description, check, { ...WAIT, ...this.agentOf(host.name).whileRunning });
+    await waitFor(description, check, { ...WAIT, ...this.agent(host.name).whileRunning });
   }
 
   /** Runs a shell script in a peer's network namespace and returns its output. Throws if a command fails. */
