@@ -8,8 +8,9 @@ import { freePorts, waitFor } from "@bulrush/testkit";
 import { fetchClients, fetchStatus } from "../harness/endpoints.ts";
 import { SyncObserver } from "../harness/lab/sync-observer.ts";
 import { ManagerProcess, managerEnv } from "../harness/manager.ts";
-import { type Env, Program } from "../harness/program.ts";
-import { type SyncTls, typhaTlsEnv } from "../harness/tls.ts";
+import { launchTypha } from "../harness/launcher.ts";
+import type { Env, Program } from "../harness/program.ts";
+import type { SyncTls } from "../harness/tls.ts";
 import type { ReplicaLoad } from "./fleet-load.ts";
 
 export const TYPHA_NAMES: readonly string[] = ["typha-1", "typha-2", "typha-3"];
@@ -89,16 +90,15 @@ export class DemoControlPlane {
   startTypha(name: string): void {
     const { env, tls, workDir } = this.#options;
     const replica = this.#replicaNamed(name);
-    const program = Program.start({
-      name: "bulrush-typha",
+    const program = launchTypha({
       logFile: join(workDir, `${name}.log`),
+      datastore: env,
+      tls: tls.server,
+      host: replica.syncAddress.host,
+      port: replica.syncAddress.port,
+      adminPort: replica.adminPort,
       env: {
-        ...env,
-        ...typhaTlsEnv(tls.server),
         TYPHA_REPLICANAME: name,
-        TYPHA_SERVERHOST: replica.syncAddress.host,
-        TYPHA_SERVERPORT: String(replica.syncAddress.port),
-        TYPHA_ADMINPORT: String(replica.adminPort),
         TYPHA_PEERS: this.addressList,
         TYPHA_CONNECTIONREBALANCINGMODE: "peers",
         TYPHA_K8SSERVICEPOLLINTERVALSECS: String(POLL_INTERVAL_SECONDS),

@@ -42,6 +42,7 @@ export interface ManagerLaunch extends ServerOptions {
   readonly stateDir?: string;
 }
 
+type DaemonName = "bulrush-typha" | "bulrush-agent" | "bulrush-manager";
 type Settings = Readonly<Record<string, string | number | undefined>>;
 
 export function launchTypha(options: TyphaLaunch): Program {
@@ -59,6 +60,13 @@ export function launchManager(options: ManagerLaunch): Program {
   return launch("bulrush-manager", "MANAGER_", options, { ...serverSettings(options), STATEDIR: options.stateDir });
 }
 
+/** The launchers by program name, for a caller that treats several daemons alike. */
+export const LAUNCHERS: Readonly<Record<DaemonName, (options: LaunchOptions) => Program>> = {
+  "bulrush-typha": launchTypha,
+  "bulrush-agent": launchAgent,
+  "bulrush-manager": launchManager,
+};
+
 function serverSettings({ adminPort, host, port }: ServerOptions): Settings {
   return { SERVERHOST: host, SERVERPORT: port, ADMINPORT: adminPort };
 }
@@ -69,7 +77,7 @@ function listenerSettings(name: string, port: number | true | undefined): Settin
 }
 
 function launch(
-  name: "bulrush-typha" | "bulrush-agent" | "bulrush-manager",
+  name: DaemonName,
   prefix: string,
   options: LaunchOptions,
   ownSettings: Settings,

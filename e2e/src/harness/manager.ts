@@ -3,7 +3,8 @@ import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
 import type { ServerAddress } from "@bulrush/sync-client";
 import { freePorts, tempDirectory, waitFor } from "@bulrush/testkit";
 import { fetchFlows, fetchReadiness } from "./endpoints.ts";
-import { type Env, Program } from "./program.ts";
+import { launchManager } from "./launcher.ts";
+import type { Env, Program } from "./program.ts";
 import { CLIENT_NAME, SERVER_NAME, type TlsFiles } from "./tls.ts";
 
 export const UPLOAD_PORT = 5474;
@@ -84,18 +85,15 @@ export class ManagerProcess {
   }
 
   #spawn(env: Env): Program {
-    return Program.start({
-      name: "bulrush-manager",
+    return launchManager({
       logFile: this.#logFile,
+      host: "127.0.0.1",
+      port: this.ports.uploads,
+      adminPort: this.ports.admin,
+      health: this.ports.health,
+      metrics: this.ports.metrics,
+      stateDir: this.stateDir,
       env: {
-        MANAGER_SERVERHOST: "127.0.0.1",
-        MANAGER_SERVERPORT: String(this.ports.uploads),
-        MANAGER_ADMINPORT: String(this.ports.admin),
-        MANAGER_HEALTHENABLED: "true",
-        MANAGER_HEALTHPORT: String(this.ports.health),
-        MANAGER_PROMETHEUSMETRICSENABLED: "true",
-        MANAGER_PROMETHEUSMETRICSPORT: String(this.ports.metrics),
-        MANAGER_STATEDIR: this.stateDir,
         ...this.#env,
         ...env,
       },

@@ -4,7 +4,8 @@ import type { SyncClient } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
 import { type Check, freePorts, tempDirectory, waitFor } from "@bulrush/testkit";
 import { fetchMetricLines, fetchReadiness, fetchStatus } from "./endpoints.ts";
-import { Program } from "./program.ts";
+import { launchTypha } from "./launcher.ts";
+import type { Program } from "./program.ts";
 
 export interface TyphaProcessOptions {
   /** Path of the kubeconfig that Typha uses. */
@@ -51,19 +52,15 @@ export class TyphaProcess {
   /** Starts Typha and its client. Does not wait until Typha is ready. */
   static async start({ kubeconfig, env = {} }: TyphaProcessOptions): Promise<TyphaProcess> {
     const [syncPort = 0, health = 0, metrics = 0, admin = 0] = await freePorts(4);
-    const program = Program.start({
-      name: "bulrush-typha",
+    const program = launchTypha({
       logFile: join(tempDirectory(), "typha.log"),
+      datastore: { DATASTORE_TYPE: "kubernetes", KUBECONFIG: kubeconfig },
+      host: "127.0.0.1",
+      port: syncPort,
+      adminPort: admin,
+      health,
+      metrics,
       env: {
-        DATASTORE_TYPE: "kubernetes",
-        KUBECONFIG: kubeconfig,
-        TYPHA_SERVERHOST: "127.0.0.1",
-        TYPHA_SERVERPORT: String(syncPort),
-        TYPHA_HEALTHENABLED: "true",
-        TYPHA_HEALTHPORT: String(health),
-        TYPHA_PROMETHEUSMETRICSENABLED: "true",
-        TYPHA_PROMETHEUSMETRICSPORT: String(metrics),
-        TYPHA_ADMINPORT: String(admin),
         TYPHA_LOGSEVERITYSCREEN: "INFO",
         TYPHA_SHUTDOWNTIMEOUTSECS: "0.2",
         ...env,

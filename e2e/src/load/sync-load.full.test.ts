@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { must } from "@bulrush/base";
 import { freePorts, tempDirectory } from "@bulrush/testkit";
-import { Program } from "../harness/program.ts";
+import { launchTypha } from "../harness/launcher.ts";
+import type { Program } from "../harness/program.ts";
 import { readArguments } from "./load-arguments.ts";
 import { formatSummary, type LoadSummary } from "./load-summary.ts";
 import { runLoad } from "./run-load.ts";
@@ -32,8 +33,7 @@ before(async () => {
   const [port = 0, adminPort = 0] = await freePorts(2);
   server = `127.0.0.1:${port}`;
   for (let i = 0; i < SETS; i++) writeSet(i, 0);
-  typha = Program.start({
-    name: "bulrush-typha",
+  typha = launchTypha({
     env: {
       DATASTORE_TYPE: "file",
       BULRUSH_DATASTORE_DIR: directory,

@@ -20,6 +20,7 @@ import { LabNetwork } from "../harness/lab/network.ts";
 import { Prober } from "../harness/lab/prober.ts";
 import { writeManifest } from "../harness/lab/write-manifest.ts";
 import { REPOSITORY } from "../harness/paths.ts";
+import { launchAgent, launchTypha } from "../harness/launcher.ts";
 import { type Env, Program } from "../harness/program.ts";
 import { USE_CTL } from "../harness/real-cluster/guide.ts";
 import { calico } from "../harness/resources.ts";
@@ -101,7 +102,7 @@ class Host {
       TYPHA_PEERS: TYPHAS,
       TYPHA_REPLICANAME: this.name,
     };
-    await this.#replace("typha", (place) => Program.start({ name: "bulrush-typha", bundle, env, ...place }));
+    await this.#replace("typha", (place) => launchTypha({ bundle, env, ...place }));
   }
 
   /** Resolves once the new process has programmed the kernel. */
@@ -114,9 +115,7 @@ class Host {
       FELIX_ADMINSOCKETPATH: join(this.#directory, "agent.sock"),
       FELIX_ENDPOINTSTATUSPATHPREFIX: "none",
     };
-    const agent = await this.#replace("agent", (place) =>
-      Program.start({ name: "bulrush-agent", bundle, env, ...place }),
-    );
+    const agent = await this.#replace("agent", (place) => launchAgent({ bundle, env, ...place }));
     const isProgrammed = (): boolean => agent.logTail(1000).includes("Initial policy programming complete");
     await waitFor(`the agent on ${this.name}`, isProgrammed, { ...WAIT, ...agent.whileRunning });
   }

@@ -21,7 +21,8 @@ import type { NetNamespace } from "../harness/lab/namespace.ts";
 import { FABRIC_ADDRESS, LabNetwork } from "../harness/lab/network.ts";
 import { bindMount } from "../harness/lab/posix.ts";
 import { Prober } from "../harness/lab/prober.ts";
-import { type Env, Program } from "../harness/program.ts";
+import { LAUNCHERS } from "../harness/launcher.ts";
+import type { Env, Program } from "../harness/program.ts";
 import { USE_CTL } from "../harness/real-cluster/guide.ts";
 import { calico } from "../harness/resources.ts";
 import { expectOutput, readStep } from "../harness/shell-blocks.ts";
@@ -125,7 +126,7 @@ class Hosts {
 
   #start(host: Host, name: "bulrush-typha" | "bulrush-agent", env: Env, args: readonly string[] = []): void {
     const logFile = join(WORK_DIR, `${host}.log`);
-    this.programs.set(host, Program.start({ name, args, env, namespace: this.#namespace(host), logFile }));
+    this.programs.set(host, LAUNCHERS[name]({ args, env, namespace: this.#namespace(host), logFile }));
   }
 
   #namespace(host: Host): NetNamespace {

@@ -14,7 +14,7 @@ import { execa } from "execa";
 import { FirstArrival } from "../../harness/cluster/first-arrival.ts";
 import { fetchFlows, fetchReadiness } from "../../harness/endpoints.ts";
 import { MANAGER_HEALTH_PORT, MANAGER_PORT, managerEnv } from "../../harness/manager.ts";
-import { Program } from "../../harness/program.ts";
+import { launchManager } from "../../harness/launcher.ts";
 import { addressOf, localPod, podWrite, timeToArrival } from "../processes/packets.ts";
 import { BenchTestbed } from "../processes/testbed.ts";
 import { admit, ingressPolicy, isolatedNamespace, NODE_ADDRESSES, type SizeName } from "../processes/workload.ts";
@@ -60,8 +60,7 @@ await testbed.write([
 ]);
 await stack.start("typha");
 // The agent looks for the manager beside Typha.
-const manager = Program.start({
-  name: "bulrush-manager",
+const manager = launchManager({
   bundle,
   logFile: join(tempDirectory(), "manager.log"),
   env: { ...managerEnv({ host: "127.0.0.1", port: stack.syncPort }, stack.tls), MANAGER_STATEDIR: tempDirectory() },

@@ -6,7 +6,8 @@ import type { WorkloadEndpoint } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
 import { getInside } from "../../harness/cluster/namespace-http.ts";
 import type { NetNamespace } from "../../harness/lab/namespace.ts";
-import { type Env, Program } from "../../harness/program.ts";
+import { LAUNCHERS } from "../../harness/launcher.ts";
+import type { Env, Program } from "../../harness/program.ts";
 import { ADMIN_PORT, agentSocket, SYNC_PORT } from "./commands.ts";
 import type { Input } from "./input.ts";
 import { LOCAL_NODE } from "./resources.ts";
@@ -51,7 +52,7 @@ export function startAgent(place: Place): Promise<Program> {
 }
 
 async function start(name: keyof typeof HEALTH_PORTS, { input, bundle, namespace }: Place, env: Env): Promise<Program> {
-  const program = Program.start({ name, bundle, namespace, env, logFile: join(input.directory, `${name}.log`) });
+  const program = LAUNCHERS[name]({ bundle, namespace, env, logFile: join(input.directory, `${name}.log`) });
   const isReady = async (): Promise<boolean> =>
     (await getInside(namespace, HEALTH_PORTS[name], "/readiness")).status < 300;
   await waitFor(`${name} is ready`, isReady, { timeoutMs: 600_000, intervalMs: 250, ...program.whileRunning });

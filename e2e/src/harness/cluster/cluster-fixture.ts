@@ -17,8 +17,9 @@ import { KubernetesStore, putObject } from "../lab/kubernetes-store.ts";
 import { LabNetwork } from "../lab/network.ts";
 import { type LabPlan, planLab } from "../lab/plan.ts";
 import { Prober } from "../lab/prober.ts";
-import { type Env, Program } from "../program.ts";
-import { agentTlsEnv, clientTlsParameters, typhaTlsEnv } from "../tls.ts";
+import { type AgentLaunch, LAUNCHERS } from "../launcher.ts";
+import type { Env } from "../program.ts";
+import { clientTlsParameters } from "../tls.ts";
 import { type ClusterTls, issueClusterTls } from "./cluster-tls.ts";
 import { type ClusterNode, type NodeProcess, stopGracefully, notReadyReason } from "./node-process.ts";
 import { TyphaView } from "./typha-view.ts";
@@ -250,10 +251,8 @@ export class ClusterFixture {
     for (let i = 0; i < count; i++) {
       const free = this.#nodes.find((node) => !this.typhas.some((typha) => typha.node === node));
       const typha = this.#spawn("bulrush-typha", must(free, "a node without Typha"), {
-        TYPHA_HEALTHENABLED: "true",
-        TYPHA_CONNECTIONREBALANCINGMODE: "kubernetes",
-        ...typhaTlsEnv(this.tls.server),
-        ...env,
+        tls: this.tls.server,
+        env: { TYPHA_CONNECTIONREBALANCINGMODE: "kubernetes", ...env },
       });
       this.#typhas.set(typha, new TyphaView(typha, this.tls.client));
     }
@@ -264,27 +263,28 @@ export class ClusterFixture {
   #startAgent(node: ClusterNode, env: Env): NodeProcess {
     const directory = join(DIRECTORY, node.name);
     const agent = this.#spawn("bulrush-agent", node, {
-      FELIX_FELIXHOSTNAME: node.name,
-      FELIX_HEALTHENABLED: "true",
-      FELIX_TYPHAK8SNAMESPACE: SERVICE.namespace,
-      FELIX_TYPHAK8SSERVICENAME: SERVICE.name,
-      ...agentTlsEnv(this.tls.client),
-      FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT",
-      FELIX_STATEDIR: join(directory, "state"),
-      FELIX_ADMINSOCKETPATH: join(directory, "agent.sock"),
-      FELIX_ENDPOINTSTATUSPATHPREFIX: directory,
-      FELIX_MTUFILE: join(directory, "mtu"),
-      ...env,
+      hostname: node.name,
+      tls: this.tls.client,
+      stateDir: join(directory, "state"),
+      adminSocket: join(directory, "agent.sock"),
+      env: {
+        FELIX_TYPHAK8SNAMESPACE: SERVICE.namespace,
+        FELIX_TYPHAK8SSERVICENAME: SERVICE.name,
+        FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT",
+        FELIX_ENDPOINTSTATUSPATHPREFIX: directory,
+        FELIX_MTUFILE: join(directory, "mtu"),
+        ...env,
+      },
     });
     this.#agents.set(node.name, agent);
     return agent;
   }
 
-  #spawn(command: keyof typeof HEALTH_PORTS, node: ClusterNode, settings: Env): NodeProcess {
+  #spawn(command: keyof typeof HEALTH_PORTS, node: ClusterNode, settings: Omit<AgentLaunch, "logFile">): NodeProcess {
     const name = `${command}-${++this.#serial}`;
     const logFile = join(DIRECTORY, `${name}.log`);
-    const env = { DATASTORE_TYPE: "kubernetes", KUBECONFIG, ...settings };
-    const program = Program.start({ name: command, namespace: node.network, logFile, env });
+    const datastore = { DATASTORE_TYPE: "kubernetes", KUBECONFIG };
+    const program = LAUNCHERS[command]({ namespace: node.network, logFile, datastore, health: true, ...settings });
     return { name, node, program, logFile, healthPort: HEALTH_PORTS[command] };
   }
 

@@ -11,6 +11,7 @@ import type { Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
 import { encode, type Question } from "dns-packet";
 import { execaSync } from "execa";
+import { launchTypha } from "../launcher.ts";
 import { Program } from "../program.ts";
 import { corednsBinary } from "../real-cluster/tools.ts";
 import { runningPod } from "../resources.ts";
@@ -150,7 +151,7 @@ export class DnsLab {
           BULRUSH_DATASTORE_DIR: dns.lab.manifestDir,
           TYPHA_SERVERHOST: FABRIC_ADDRESS,
         };
-        dns.#programs.push(Program.start({ name: "bulrush-typha", bundle, env, logFile: join(WORK_DIR, "typha.log") }));
+        dns.#programs.push(launchTypha({ bundle, env, logFile: join(WORK_DIR, "typha.log") }));
       }
       dns.lab.startAgent();
       await dns.startCoreDns(dns.pod("kube-system/coredns"), clusterResolver(records));

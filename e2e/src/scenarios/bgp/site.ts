@@ -9,6 +9,7 @@ import { execa } from "execa";
 import { NetNamespace } from "../../harness/lab/namespace.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
+import { launchTypha } from "../../harness/launcher.ts";
 import { Program } from "../../harness/program.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 
@@ -68,7 +69,7 @@ export class BgpSite implements AsyncDisposable {
   startTypha(host: string): void {
     const datastore = { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: join(this.#directory, "manifests") };
     const env = { ...datastore, USE_POD_CIDR: "true", TYPHA_SERVERHOST: "0.0.0.0" };
-    this.#programs.push(Program.start({ name: "bulrush-typha", env, ...this.#placeOf(host, "typha") }));
+    this.#programs.push(launchTypha({ env, ...this.#placeOf(host, "typha") }));
   }
 
   /** Registers a Node, gives it a pod, and starts bulrush-bgp and BIRD. */

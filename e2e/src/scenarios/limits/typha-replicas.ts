@@ -4,8 +4,9 @@ import type { ServerAddress, TLSParameters } from "@bulrush/sync-client";
 import { waitFor } from "@bulrush/testkit";
 import { fetchReadiness } from "../../harness/endpoints.ts";
 import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
-import { type Env, Program } from "../../harness/program.ts";
-import { clientTlsParameters, issueSyncTls, typhaTlsEnv } from "../../harness/tls.ts";
+import { launchTypha } from "../../harness/launcher.ts";
+import type { Env, Program } from "../../harness/program.ts";
+import { clientTlsParameters, issueSyncTls, type TlsFiles } from "../../harness/tls.ts";
 
 const FIRST_SYNC_PORT = 5473;
 const FIRST_ADMIN_PORT = 9097;
@@ -21,7 +22,7 @@ export class TyphaReplicas {
   readonly tls: TLSParameters;
   readonly #workDir: string;
   readonly #datastore: (index: number) => Env;
-  readonly #settings: Env;
+  readonly #serverTls: TlsFiles;
   readonly #programs: (Program | undefined)[] = [];
 
   /** @param datastore Returns the datastore settings of each Typha. */
@@ -30,7 +31,7 @@ export class TyphaReplicas {
     this.tls = clientTlsParameters(client);
     this.#workDir = workDir;
     this.#datastore = datastore;
-    this.#settings = typhaTlsEnv(server);
+    this.#serverTls = server;
   }
 
   address(index: number): ServerAddress {
@@ -39,22 +40,19 @@ export class TyphaReplicas {
 
   /** Starts or restarts the Typha at `index`. Does not wait until it is listening. */
   start(index: number): void {
-    this.#programs[index] = Program.start({
-      name: "bulrush-typha",
+    this.#programs[index] = launchTypha({
+      datastore: this.#datastore(index),
+      port: FIRST_SYNC_PORT + index,
+      adminPort: FIRST_ADMIN_PORT + index,
+      health: FIRST_HEALTH_PORT + index,
+      metrics: FIRST_METRICS_PORT + index,
+      tls: this.#serverTls,
       env: {
-        ...this.#datastore(index),
         TYPHA_LOGSEVERITYSCREEN: "warning",
-        TYPHA_SERVERPORT: String(FIRST_SYNC_PORT + index),
-        TYPHA_ADMINPORT: String(FIRST_ADMIN_PORT + index),
-        TYPHA_HEALTHENABLED: "true",
         TYPHA_HEALTHHOST: "127.0.0.1",
-        TYPHA_HEALTHPORT: String(FIRST_HEALTH_PORT + index),
-        TYPHA_PROMETHEUSMETRICSENABLED: "true",
         TYPHA_PROMETHEUSMETRICSHOST: "127.0.0.1",
-        TYPHA_PROMETHEUSMETRICSPORT: String(FIRST_METRICS_PORT + index),
         TYPHA_SHUTDOWNTIMEOUTSECS: "10",
         TYPHA_SHUTDOWNCONNECTIONDROPINTERVALMAXSECS: "0.05",
-        ...this.#settings,
       },
       logFile: join(this.#workDir, `typha-${index}.log`),
     });

@@ -10,8 +10,9 @@ import { SYNC_PORT } from "../../harness/lab/layout.ts";
 import { KubernetesStore } from "../../harness/lab/kubernetes-store.ts";
 import { FABRIC_ADDRESS, LabNetwork } from "../../harness/lab/network.ts";
 import { managerEnv } from "../../harness/manager.ts";
-import { type Env, Program } from "../../harness/program.ts";
-import { agentTlsEnv, issueSyncTls, type SyncTls, typhaTlsEnv } from "../../harness/tls.ts";
+import { launchTypha } from "../../harness/launcher.ts";
+import type { Env, Program } from "../../harness/program.ts";
+import { agentTlsEnv, issueSyncTls, type SyncTls } from "../../harness/tls.ts";
 
 export const DIRECTORY = "/run/record";
 const API_ADDRESS = "10.96.0.1";
@@ -29,13 +30,12 @@ export class RecordControlPlane {
   private constructor(network: LabNetwork, admin: KubeAdmin) {
     this.network = network;
     this.admin = admin;
-    this.typha = Program.start({
-      name: "bulrush-typha",
+    this.typha = launchTypha({
       logFile: join(DIRECTORY, "typha.log"),
+      datastore: KUBERNETES,
+      tls: this.tls.server,
+      health: true,
       env: {
-        ...KUBERNETES,
-        ...typhaTlsEnv(this.tls.server),
-        TYPHA_HEALTHENABLED: "true",
         TYPHA_AGENTSERVICEACCOUNT: "bulrush-agent",
         TYPHA_MANAGERSERVICEACCOUNT: "bulrush-manager",
       },

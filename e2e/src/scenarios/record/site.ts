@@ -14,7 +14,8 @@ import type { NetNamespace } from "../../harness/lab/namespace.ts";
 import { deviceOf } from "../../harness/lab/network.ts";
 import { type Probe, Prober } from "../../harness/lab/prober.ts";
 import { MANAGER_HEALTH_PORT, MANAGER_PORT } from "../../harness/manager.ts";
-import { Program } from "../../harness/program.ts";
+import { launchAgent, launchManager } from "../../harness/launcher.ts";
+import type { Program } from "../../harness/program.ts";
 import { type RecordControlPlane, DIRECTORY } from "./control-plane.ts";
 import type { Database } from "./databases.ts";
 import { Ledger, type LedgerPod, WARM_UP_PORT } from "./ledger.ts";
@@ -110,8 +111,7 @@ export class RecordSite {
   }
 
   async startAgent(node: SiteNode): Promise<void> {
-    node.agent = Program.start({
-      name: "bulrush-agent",
+    node.agent = launchAgent({
       namespace: node.network,
       logFile: join(DIRECTORY, `agent-${node.name}.log`),
       env: {
@@ -134,8 +134,7 @@ export class RecordSite {
   }
 
   async startManager(node: SiteNode): Promise<void> {
-    const program = Program.start({
-      name: "bulrush-manager",
+    const program = launchManager({
       namespace: node.network,
       logFile: join(DIRECTORY, `manager-${node.name}.log`),
       env: { ...(await this.#plane.managerEnv(node.name)), ...this.database.attach(node.name) },

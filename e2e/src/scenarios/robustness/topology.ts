@@ -9,7 +9,8 @@ import { FaultProxy, waitFor } from "@bulrush/testkit";
 import { fetchClients, fetchReadiness } from "../../harness/endpoints.ts";
 import { Lab } from "../../harness/lab/lab.ts";
 import { bindMount, mountTmpfs } from "../../harness/lab/posix.ts";
-import { type Env, Program } from "../../harness/program.ts";
+import { launchTypha } from "../../harness/launcher.ts";
+import type { Env, Program } from "../../harness/program.ts";
 import { typhaTlsEnv } from "../../harness/tls.ts";
 import { DATASTORE_ADDRESS, type Datastore, type DatastoreLink } from "./datastores.ts";
 import { nodeResources, REMOTE } from "./workload.ts";
@@ -79,7 +80,7 @@ export class Replica {
   start(): void {
     this.isTerminating = false;
     const args = ["--config-file", `${this.#file}.cfg`];
-    this.#program = Program.start({ name: "bulrush-typha", args, env: this.#env, logFile: `${this.#file}.log` });
+    this.#program = launchTypha({ args, env: this.#env, logFile: `${this.#file}.log` });
   }
 
   async readiness(): ReturnType<typeof fetchReadiness> {

@@ -15,7 +15,8 @@ import { labTests } from "../../harness/lab/lab-test.ts";
 import { LabNetwork } from "../../harness/lab/network.ts";
 import { planLab } from "../../harness/lab/plan.ts";
 import { Prober } from "../../harness/lab/prober.ts";
-import { Program } from "../../harness/program.ts";
+import { launchAgent } from "../../harness/launcher.ts";
+import type { Program } from "../../harness/program.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { vxlanResources } from "../networking/vxlan-fixture.ts";
 
@@ -84,7 +85,7 @@ labTests(import.meta.filename, () => {
     `${shell(LIST_KERNEL)}${readdirSync(FILES, { recursive: true, encoding: "utf8" }).sort().join("\n")}`;
   const start = (args: readonly string[], env: Record<string, string>): Program => {
     const logFile = `/run/${programs.length}.log`;
-    const program = Program.start({ name: "bulrush-agent", args, namespace, env: { ...ENV, ...env }, logFile });
+    const program = launchAgent({ args, namespace, env: { ...ENV, ...env }, logFile });
     programs.push(program);
     return program;
   };

@@ -14,7 +14,8 @@ import { labTests } from "../../harness/lab/lab-test.ts";
 import { FABRIC_ADDRESS, LabNetwork } from "../../harness/lab/network.ts";
 import { Prober } from "../../harness/lab/prober.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
-import { Program } from "../../harness/program.ts";
+import { launchAgent, launchTypha } from "../../harness/launcher.ts";
+import type { Program } from "../../harness/program.ts";
 import { calico } from "../../harness/resources.ts";
 
 const DIRECTORY = "/run/policy";
@@ -68,7 +69,7 @@ labTests(import.meta.filename, () => {
       assert.equal((await runCli(["initialize"], "", { ETCD_ENDPOINTS: etcd.endpoint })).code, 0);
       proxy = await FaultProxy.start(etcd.port, { listenHost: FABRIC_ADDRESS, listenPort: ETCD_PORT });
       const env = { ...PACKAGE, TYPHA_SERVERHOST: FABRIC_ADDRESS, TYPHA_SERVERPORT: String(TYPHA_PORT) };
-      typha = Program.start({ name: "bulrush-typha", env, logFile: "/run/typha.log" });
+      typha = launchTypha({ env, logFile: "/run/typha.log" });
     });
     after(async () => {
       await typha.stop("SIGKILL");
@@ -84,8 +85,7 @@ labTests(import.meta.filename, () => {
         const socket = `/run/${name}.sock`;
         const paths = { FELIX_STATEDIR: `/run/state-${name}`, FELIX_ADMINSOCKETPATH: socket, FELIX_MTUFILE: "none" };
         const settings = { ...env, ...paths, FELIX_FELIXHOSTNAME: name };
-        const start = () =>
-          Program.start({ name: "bulrush-agent", namespace, env: settings, logFile: `/run/${name}.log` });
+        const start = () => launchAgent({ namespace, env: settings, logFile: `/run/${name}.log` });
         const expectOpen = (open: number) =>
           waitForVerdicts(
             `only ${open} and SSH are open`,

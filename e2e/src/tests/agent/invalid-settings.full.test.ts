@@ -8,7 +8,7 @@ import { tempDirectory, waitFor } from "@bulrush/testkit";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { CTL } from "../../harness/paths.ts";
-import { Program } from "../../harness/program.ts";
+import { launchAgent, launchTypha } from "../../harness/launcher.ts";
 
 const TYPO = "eni,veth*";
 /**
@@ -64,13 +64,11 @@ labTests(import.meta.filename, () => {
   function boot(t: TestContext, stateDirectory: string) {
     execSync("nft flush ruleset");
     const logs = tempDirectory();
-    const typha = Program.start({
-      name: "bulrush-typha",
+    const typha = launchTypha({
       logFile: join(logs, "typha"),
       env: { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: manifests },
     });
-    const agent = Program.start({
-      name: "bulrush-agent",
+    const agent = launchAgent({
       logFile: join(logs, "agent"),
       env: {
         FELIX_TYPHAADDR: "127.0.0.1:5473",

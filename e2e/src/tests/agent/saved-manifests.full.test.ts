@@ -9,7 +9,8 @@ import { CALICO_V3, type Resource } from "@bulrush/model";
 import { tempDirectory, waitFor } from "@bulrush/testkit";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
-import { Program } from "../../harness/program.ts";
+import { LAUNCHERS } from "../../harness/launcher.ts";
+import type { Program } from "../../harness/program.ts";
 
 const NETWORK = `
   ip link set lo up
@@ -56,7 +57,7 @@ labTests(import.meta.filename, () => {
       const agentEnv = { FELIX_FELIXHOSTNAME: "h", FELIX_MTUFILE: "none", FELIX_STATEDIR: "none" };
       let runs = 0;
       const start = (name: typeof reader, env: Record<string, string>): Program => {
-        const program = Program.start({ name, env, logFile: join(logs, String(runs++)) });
+        const program = LAUNCHERS[name]({ env, logFile: join(logs, String(runs++)) });
         t.after(() => program.stop());
         return program;
       };

@@ -15,7 +15,8 @@ import { labTests } from "../../harness/lab/lab-test.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { MANAGER_URL } from "../../harness/manager.ts";
 import { CTL } from "../../harness/paths.ts";
-import { Program } from "../../harness/program.ts";
+import { launchAgent } from "../../harness/launcher.ts";
+import type { Program } from "../../harness/program.ts";
 
 const MANIFESTS = join(WORK_DIR, "manifests");
 /** The directory for every file that an enforcing agent with {@link SHADOW_ENV} would write. */
@@ -190,8 +191,7 @@ labTests(import.meta.filename, () => {
       assert.ok(readdirSync(join(FILES, "state/flows")).includes("spool-v1"));
       const configFile = join(WORK_DIR, "felix.cfg");
       const start = (logName: string, ...args: string[]) =>
-        Program.start({
-          name: "bulrush-agent",
+        launchAgent({
           args: [...args, "--config-file", configFile],
           namespace: host(),
           logFile: join(WORK_DIR, logName),

@@ -15,6 +15,7 @@ import { waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
+import { launchAgent } from "../../harness/launcher.ts";
 import { Program } from "../../harness/program.ts";
 import { expectOutput, readStep, type ShellBlock } from "../../harness/shell-blocks.ts";
 
@@ -98,7 +99,7 @@ labTests(import.meta.filename, () => {
       FELIX_HEALTHENABLED: "true",
       FELIX_PROMETHEUSMETRICSENABLED: "true",
     };
-    agent = Program.start({ name: "bulrush-agent", env, logFile: `/run/agent-${runs++}.log` });
+    agent = launchAgent({ env, logFile: `/run/agent-${runs++}.log` });
     agent.child.unref();
   };
   const expectProblem = (kind: string, message: RegExp) =>

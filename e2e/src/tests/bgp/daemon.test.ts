@@ -11,6 +11,7 @@ import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { prepareLab } from "../../harness/lab/enter.ts";
 import { NetNamespace } from "../../harness/lab/namespace.ts";
 import { CRDS, REPOSITORY } from "../../harness/paths.ts";
+import { launchTypha } from "../../harness/launcher.ts";
 import { Program } from "../../harness/program.ts";
 
 const CONFIG = "/run/bulrush/bgp/bird.conf";
@@ -93,7 +94,7 @@ kernelTests(import.meta.filename, () => {
       await untilMatch(() => get(9089, "/readiness"), /waiting for Typha/);
       assert.equal(existsSync(CONFIG), false);
     });
-    const typha = keep(Program.start({ name: "bulrush-typha", env, logFile }));
+    const typha = keep(launchTypha({ env, logFile }));
 
     await t.test("exchanges routes, and reports the session", async () => {
       await untilMatch(advertised, /10.65.1.0\/24 via 192.0.2.1/);

@@ -18,7 +18,8 @@ import { freePorts, tempDirectory, waitFor } from "@bulrush/testkit";
 import type { Page } from "puppeteer-core";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
-import { Program } from "../../harness/program.ts";
+import { launchTypha } from "../../harness/launcher.ts";
+import type { Program } from "../../harness/program.ts";
 import { calico } from "../../harness/resources.ts";
 import { launchPage, skipWithoutBrowser, waitForText, watchFaults } from "./browser.ts";
 import { answerQuery } from "./record.ts";
@@ -121,7 +122,7 @@ describe("the console and bulrushctl", { skip: skipWithoutBrowser() }, () => {
         TYPHA_ADMINPORT: String(ports[3 + i]),
         TYPHA_PEERS: addresses,
       };
-      typhas.push(Program.start({ name: "bulrush-typha", env, logFile: join(logs, `${i}.log`) }));
+      typhas.push(launchTypha({ env, logFile: join(logs, `${i}.log`) }));
     }
     admin = `http://127.0.0.1:${ports[3]}`;
     await buildConsole(site);

@@ -14,7 +14,8 @@ import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { ADMIN_TOKEN } from "../../harness/kube/kube-files.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { managerEnv, ManagerProcess } from "../../harness/manager.ts";
-import { Program } from "../../harness/program.ts";
+import { launchTypha } from "../../harness/launcher.ts";
+import type { Program } from "../../harness/program.ts";
 import { agentTlsEnv, issueSyncTls, SERVER_NAME, typhaTlsEnv } from "../../harness/tls.ts";
 import { launchPage, skipWithoutBrowser } from "../console/browser.ts";
 import { DEPLOY, parseObjects } from "./chart.ts";
@@ -40,7 +41,7 @@ async function startTypha(kubeconfig: string): Promise<typeof first> {
     TYPHA_AGENTSERVICEACCOUNT: "bulrush-agent",
     TYPHA_SHUTDOWNTIMEOUTSECS: "0.1",
   };
-  typhas.push(Program.start({ name: "bulrush-typha", logFile: join(tempDirectory(), "typha.log"), env }));
+  typhas.push(launchTypha({ logFile: join(tempDirectory(), "typha.log"), env }));
   const admin = `http://127.0.0.1:${adminPort}`;
   await waitFor("the admin API", async () => (await status(ADMIN_TOKEN, `${admin}/api/v1/status`)) === 200, WAIT);
   return { port, admin };

@@ -8,6 +8,7 @@ import { parse } from "yaml";
 import { fetchMetricLines } from "../../harness/endpoints.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { LabNetwork } from "../../harness/lab/network.ts";
+import { launchAgent, launchManager, launchTypha } from "../../harness/launcher.ts";
 import { Program } from "../../harness/program.ts";
 import { CHART } from "./chart.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
@@ -109,8 +110,7 @@ labTests(import.meta.filename, () => {
         Object.entries({ ...commonEnv, ...overrides }).map(([name, value]) => [`${prefix}${name}`, value]),
       );
     programs.push(
-      Program.start({
-        name: "bulrush-typha",
+      launchTypha({
         logFile: join(directory, "typha.log"),
         env: {
           DATASTORE_TYPE: "file",
@@ -126,8 +126,7 @@ labTests(import.meta.filename, () => {
           }),
         },
       }),
-      Program.start({
-        name: "bulrush-manager",
+      launchManager({
         logFile: join(directory, "manager.log"),
         env: env("MANAGER_", {
           TYPHAADDR: "127.0.0.1:1",
@@ -136,8 +135,7 @@ labTests(import.meta.filename, () => {
           STATEDIR: tempDirectory(),
         }),
       }),
-      Program.start({
-        name: "bulrush-agent",
+      launchAgent({
         logFile: join(directory, "agent.log"),
         // The Typha address is unreachable, but the agent serves metrics before it connects.
         env: env("FELIX_", { TYPHAADDR: "127.0.0.1:1", PROMETHEUSMETRICSPORT: String(agent), STATEDIR: directory }),

@@ -20,7 +20,8 @@ import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { policyApiDirectory } from "../../harness/kube/policy-api.ts";
 import { managerEnv, ManagerProcess } from "../../harness/manager.ts";
-import { Program } from "../../harness/program.ts";
+import { launchTypha } from "../../harness/launcher.ts";
+import type { Program } from "../../harness/program.ts";
 import { kubectlBinary } from "../../harness/real-cluster/tools.ts";
 import { issueSyncTls, SERVER_NAME, typhaTlsEnv } from "../../harness/tls.ts";
 import { Dialer } from "../../load/dialer.ts";
@@ -106,7 +107,7 @@ async function startTypha(port: number): Promise<void> {
     TYPHA_ADMINPORT: "0",
     TYPHA_ADMINAUTHENTICATION: "kubernetes",
   };
-  const program = Program.start({ name: "bulrush-typha", logFile: join(tempDirectory(), "typha.log"), env });
+  const program = launchTypha({ logFile: join(tempDirectory(), "typha.log"), env });
   programs.push(program);
   typhas.push({ program, port });
   await kube.admin.create({

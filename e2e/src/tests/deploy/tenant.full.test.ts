@@ -24,7 +24,8 @@ import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { Daemon } from "../../harness/kube/daemon.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { managerEnv, ManagerProcess } from "../../harness/manager.ts";
-import { Program } from "../../harness/program.ts";
+import { launchTypha } from "../../harness/launcher.ts";
+import type { Program } from "../../harness/program.ts";
 import { kubectlBinary, kubernetesDirectory } from "../../harness/real-cluster/tools.ts";
 import { readStep } from "../../harness/shell-blocks.ts";
 import { issueSyncTls, SERVER_NAME, typhaTlsEnv } from "../../harness/tls.ts";
@@ -129,7 +130,7 @@ async function startBulrush(): Promise<void> {
     TYPHA_SERVERPORT: String(port),
     TYPHA_ADMINPORT: "0",
   };
-  typha = Program.start({ name: "bulrush-typha", logFile: join(tempDirectory(), "typha.log"), env });
+  typha = launchTypha({ logFile: join(tempDirectory(), "typha.log"), env });
   const site = tempDirectory();
   await buildConsole(site);
   manager = await ManagerProcess.start({

@@ -7,7 +7,7 @@ import { runCli } from "@bulrush/ctl/testing";
 import { FaultProxy, freePorts, tempDirectory, waitFor } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
-import { Program } from "../../harness/program.ts";
+import { launchTypha } from "../../harness/launcher.ts";
 
 const POLICY = { apiVersion: "projectcalico.org/v3", kind: "GlobalNetworkPolicy", metadata: { name: "p" }, spec: {} };
 
@@ -27,7 +27,7 @@ test("status, wait and limits name the API server that Typha cannot reach", { sk
     TYPHA_ADMINPORT: String(adminPort),
     TYPHA_ADMINAUTHENTICATION: "kubernetes",
   };
-  const typha = Program.start({ name: "bulrush-typha", logFile: join(directory, "typha.log"), env });
+  const typha = launchTypha({ logFile: join(directory, "typha.log"), env });
   t.after(async () => {
     await typha.stop("SIGKILL");
     proxy.close();

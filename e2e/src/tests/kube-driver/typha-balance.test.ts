@@ -12,7 +12,8 @@ import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { FABRIC_ADDRESS, LabNetwork } from "../../harness/lab/network.ts";
 import { CRDS } from "../../harness/paths.ts";
-import { Program } from "../../harness/program.ts";
+import { launchTypha } from "../../harness/launcher.ts";
+import type { Program } from "../../harness/program.ts";
 import { agentTlsEnv, issueSyncTls, typhaTlsEnv } from "../../harness/tls.ts";
 
 const SERVICE = { namespace: "calico-system", name: "my-typha", port: "sync" };
@@ -55,8 +56,7 @@ function defineTests(): void {
       { sync: c, admin: d },
     ];
     const programs = replicaPorts.map((ports) =>
-      Program.start({
-        name: "bulrush-typha",
+      launchTypha({
         logFile: join(directory, `typha-${ports.sync}.log`),
         env: {
           DATASTORE_TYPE: "kubernetes",

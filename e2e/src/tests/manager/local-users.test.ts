@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import { freePorts, tempDirectory, waitFor } from "@bulrush/testkit";
-import { Program } from "../../harness/program.ts";
+import { LAUNCHERS } from "../../harness/launcher.ts";
 import { calico } from "../../harness/resources.ts";
 
 const NOBODY = 65_534;
@@ -50,7 +50,7 @@ test("only root reads policy and flows from the loopback ports", { skip }, async
     MANAGER_STATEDIR: state,
   };
   for (const name of ["bulrush-typha", "bulrush-manager"] as const) {
-    const program = Program.start({ name, env, logFile: join(state, `${name}.log`) });
+    const program = LAUNCHERS[name]({ env, logFile: join(state, `${name}.log`) });
     t.after(() => program.stop("SIGKILL"));
   }
 

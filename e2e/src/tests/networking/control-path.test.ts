@@ -14,7 +14,7 @@ import { ADMIN_PORT, SYNC_PORT, WORK_DIR } from "../../harness/lab/layout.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
-import { Program } from "../../harness/program.ts";
+import { launchTypha } from "../../harness/launcher.ts";
 import { typhaTlsEnv } from "../../harness/tls.ts";
 import { calico, HOSTS, vxlanResources } from "./vxlan-fixture.ts";
 
@@ -166,8 +166,7 @@ labTests(import.meta.filename, () => {
       const { network, store, tls } = lab;
       // Without the fabric's route, only the tunnel leads to the pod.
       execFileSync("ip", ["route", "del", address]);
-      const typha = Program.start({
-        name: "bulrush-typha",
+      const typha = launchTypha({
         namespace: must(network.pod(`world/server-${B.name}`), "the server pod").namespace,
         logFile: join(WORK_DIR, "typha-pod.log"),
         env: { ...store.typhaEnv, ...typhaTlsEnv(tls.server), TYPHA_SHUTDOWNTIMEOUTSECS: "1" },

@@ -11,7 +11,8 @@ import { KubernetesStore, putObject } from "../../harness/lab/kubernetes-store.t
 import { prepareLab } from "../../harness/lab/enter.ts";
 import { mountTmpfs } from "../../harness/lab/posix.ts";
 import { CTL } from "../../harness/paths.ts";
-import { Program } from "../../harness/program.ts";
+import { launchTypha } from "../../harness/launcher.ts";
+import type { Program } from "../../harness/program.ts";
 import { ip, serveClientAddress, sourceSeenBy, TestNode, type TestPod } from "./test-node.ts";
 
 const skip = skipWithoutKube() || skipWithoutCniPlugins();
@@ -65,8 +66,7 @@ kernelTests(import.meta.filename, () => {
       subjects: [{ kind: "ServiceAccount", ...account }],
     });
     kubeconfig = store.server.kubeconfigFor("agent", await admin.createToken("default", "agent"));
-    typha = Program.start({
-      name: "bulrush-typha",
+    typha = launchTypha({
       logFile: join(directory, "typha.log"),
       env: { ...store.typhaEnv, USE_POD_CIDR: "true", TYPHA_SERVERHOST: "0.0.0.0" },
     });

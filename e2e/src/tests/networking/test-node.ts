@@ -7,7 +7,8 @@ import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import type { KubeServer } from "../../harness/kube/kube-server.ts";
 import { putObject } from "../../harness/lab/kubernetes-store.ts";
 import { NetNamespace } from "../../harness/lab/namespace.ts";
-import { Program } from "../../harness/program.ts";
+import { launchAgent } from "../../harness/launcher.ts";
+import type { Program } from "../../harness/program.ts";
 
 const run = promisify(execFile);
 const ECHO_PORT = 8080;
@@ -105,8 +106,7 @@ export class TestNode {
   }
 
   startAgent(...args: string[]): Program {
-    this.agent = Program.start({
-      name: "bulrush-agent",
+    this.agent = launchAgent({
       args,
       namespace: this.namespace,
       logFile: join(this.dir, "agent.log"),

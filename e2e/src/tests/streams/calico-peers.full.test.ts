@@ -12,6 +12,7 @@ import { WORK_DIR } from "../../harness/lab/layout.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { LabNetwork } from "../../harness/lab/network.ts";
 import { CTL } from "../../harness/paths.ts";
+import { LAUNCHERS } from "../../harness/launcher.ts";
 import { type Env, Program } from "../../harness/program.ts";
 import { agentTlsEnv, issueSyncTls, typhaTlsEnv } from "../../harness/tls.ts";
 
@@ -55,7 +56,7 @@ labTests(import.meta.filename, () => {
         const options = { env, logFile: join(WORK_DIR, `${name} ${title}.log`) };
         const program =
           name === "bulrush-typha" || name === "bulrush-agent"
-            ? Program.start({ name, ...options })
+            ? LAUNCHERS[name](options)
             : new Program(join(CALICO_BIN, name), options);
         programs.push(program);
         return program;
