@@ -15,8 +15,21 @@ const LAYERS = [
   ["agent", "bgp", "console", "ctl", "manager"],
 ];
 
-/** Folders of `src` from the lowest to the highest, for packages that have layers of their own. */
+/** Folders and files of `src` from the lowest to the highest, for packages that have layers of their own. */
 const FOLDER_LAYERS = {
+  agent: [
+    ["boot-time.ts", "errors.ts", "listener.ts", "serial-queue.ts", "thread-pool.ts"],
+    ["heap", "ipam", "state", "status"],
+    ["source"],
+    ["flows", "graph", "network", "tunnel"],
+    ["config", "report"],
+    ["pipeline"],
+    ["api"],
+    ["admin", "cleanup", "sandbox", "startup-taint.ts"],
+    ["mode"],
+    ["agent.ts"],
+    ["daemon.ts"],
+  ],
   convert: [
     ["item"],
     ["fail-closed", "kubernetes"],
@@ -81,7 +94,7 @@ function layerRules(name, layers, pathOf) {
 const rules = [
   ...layerRules("package-layers", LAYERS, packagePath),
   ...Object.entries(FOLDER_LAYERS).flatMap(([name, layers]) =>
-    layerRules("folder-layers", layers, (folder) => `${packagePath(name)}src/${folder}/`),
+    layerRules("folder-layers", layers, (member) => `${packagePath(name)}src/${member}(/|$)`),
   ),
   // This includes test code, so that the core builds and passes its tests without the folder.
   { name: "add-on-in-core", from: { path: "^(packages/(?!addons/)|proto/)" }, to: { path: "^packages/addons/" } },

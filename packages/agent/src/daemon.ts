@@ -18,7 +18,8 @@ import {
   extendConnectTimeout,
 } from "@bulrush/runtime";
 import { serveAdminSocket } from "./admin/admin-socket.ts";
-import { Agent, type AgentListener } from "./agent.ts";
+import { Agent } from "./agent.ts";
+import type { AgentListener } from "./listener.ts";
 import { EXIT_RESTART } from "./config/settings-reloader.ts";
 import { waitForFelixToStop } from "./cleanup/running-agent.ts";
 import { EffectiveSettings } from "./config/effective-settings.ts";

@@ -6,7 +6,7 @@ import { Backoff, type CancelTimer, messageOf } from "@bulrush/base";
 import { type NodeResource, type Update } from "@bulrush/model";
 import type { NodeProblem } from "@bulrush/proto";
 import type { Runtime } from "@bulrush/runtime";
-import type { AgentListener } from "./agent.ts";
+import type { AgentListener } from "./listener.ts";
 
 /** How often a tainted node checks whether it enforces policy. The check makes no request. */
 const CHECK_INTERVAL_MS = 500;

@@ -51,7 +51,9 @@ export class StateTracker {
   }
 
   recordPing({ staleSinceMs, mayMissPods }: Ping): void {
+    const hasChanged = (mayMissPods ?? false) !== (this.#state.mayMissPods ?? false);
     this.#state = { ...this.#state, staleSinceMs, mayMissPods };
+    if (hasChanged) this.#options.onStateChange?.(this.read());
   }
 
   recordFailure(error: Error): void {

@@ -5,7 +5,7 @@ import { type Clock, messageOf } from "@bulrush/base";
 import type { ToDataplane } from "@bulrush/proto";
 import { type Logger, type Reply, textReply } from "@bulrush/runtime";
 import type { LiveDataplane } from "../pipeline/live-dataplane.ts";
-import { replay } from "../pipeline/replay.ts";
+import { replay } from "../graph/replay.ts";
 
 /** Concurrent readers of the graph stream. A further reader gets HTTP 429. */
 const MAX_READERS = 4;

@@ -1,5 +1,5 @@
 import type { CancelTimer, Clock } from "@bulrush/base";
-import type { AgentListener } from "../agent.ts";
+import type { AgentListener } from "../listener.ts";
 
 /**
  * Debounce delay, so that only one garbage collection runs when the datastore and the dataplane both report in-sync.

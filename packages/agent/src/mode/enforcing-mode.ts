@@ -11,10 +11,10 @@ import {
 import { removeStartupTaint } from "@bulrush/datastore";
 import { openNftConnection } from "@bulrush/nftables";
 import type { Logger } from "@bulrush/runtime";
-import type { Agent } from "../agent.ts";
+import type { AgentHandle } from "../api/agent-handle.ts";
 import { markAgentRunning } from "../cleanup/running-agent.ts";
 import { bootTimeMs } from "../boot-time.ts";
-import { createControllers } from "../controllers.ts";
+import { createControllers } from "./controllers.ts";
 import { registerRuleMetrics } from "../report/rule-metrics.ts";
 import { registerWireguardMetrics } from "../report/wireguard-metrics.ts";
 import { trackSandboxes } from "../sandbox/track-sandboxes.ts";
@@ -52,7 +52,7 @@ export function enterEnforcingMode(local: FelixConfig, logger: Logger): Mode {
       settings: () => settings.current.values,
       readDevices: readWireguardDevices,
     });
-    let attached: Agent | undefined;
+    let attached: AgentHandle | undefined;
     const isConnected = (): boolean => attached?.isConnected === true;
     const controlPath = new ControlPath({ clock, logger, settings: () => settings.current.values, isConnected });
     shutdown.onStop("control path", () => controlPath.stop());

@@ -1,6 +1,7 @@
 import type { DaemonRuntime, Shutdown } from "@bulrush/runtime";
 import type { AdminSocketOptions } from "../admin/admin-socket.ts";
-import type { Agent, AgentOptions } from "../agent.ts";
+import type { AgentHandle } from "../api/agent-handle.ts";
+import type { AgentOptions } from "../api/agent-options.ts";
 import type { EffectiveSettings } from "../config/effective-settings.ts";
 import type { ProcessOptions } from "../config/local-settings.ts";
 import type { SourceFactory } from "../source/source.ts";
@@ -16,7 +17,7 @@ export interface ModeContext extends Pick<ProcessOptions, "env">, DaemonRuntime 
 export interface ModeComponents
   extends Pick<AgentOptions, "startDataplane" | "state" | "hasRules" | "bootTimeMs" | "listeners" | "notices"> {
   /** Called once, before the agent starts. Returns the mode's handlers for the admin socket. */
-  readonly attach: (agent: Agent) => Pick<AdminSocketOptions, "inspect" | "shadow">;
+  readonly attach: (agent: AgentHandle) => Pick<AdminSocketOptions, "inspect" | "shadow">;
 }
 
 /** Creates the components of a mode, once the settings are valid. They register their own shutdown steps. */

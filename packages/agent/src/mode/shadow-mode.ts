@@ -2,7 +2,7 @@ import pLimit from "p-limit";
 import { type CancelTimer, must } from "@bulrush/base";
 import { createShadowDataplane, dataplaneConfig, shadowConnections } from "@bulrush/dataplane";
 import type { ShadowResult } from "../admin/admin-socket.ts";
-import type { Agent } from "../agent.ts";
+import type { AgentHandle } from "../api/agent-handle.ts";
 import type { Mode, ModeContext } from "./mode.ts";
 
 /** Pause between the evaluations that update the metric and the log. */
@@ -15,7 +15,7 @@ const MAX_LOGGED = 10;
  * worker, so no component can write to the host or the datastore.
  */
 export const shadowMode: Mode = (context) => {
-  let attached: Agent | undefined;
+  let attached: AgentHandle | undefined;
   const state = () => must(attached?.dataplane, "the dataplane of a running agent").state;
   return {
     startDataplane: (config, events) =>
@@ -32,14 +32,14 @@ export const shadowMode: Mode = (context) => {
 
 /** Evaluates the host's connections on request and periodically, one evaluation at a time. */
 class ShadowReporter {
-  readonly #agent: Agent;
+  readonly #agent: AgentHandle;
   readonly #context: ModeContext;
   readonly #queue = pLimit(1);
   /** Number of denied connections in the latest evaluation. NaN if that evaluation had no result. */
   #denied = Number.NaN;
   #cancel: CancelTimer = () => {};
 
-  constructor(agent: Agent, context: ModeContext) {
+  constructor(agent: AgentHandle, context: ModeContext) {
     this.#agent = agent;
     this.#context = context;
     context.metrics.gaugeFrom(

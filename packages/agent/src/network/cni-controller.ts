@@ -9,7 +9,7 @@ import type { Block, NodeResource, Scope, Update } from "@bulrush/model";
 import { openRouteConnection, type RouteConnection } from "@bulrush/netlink";
 import type { NodeProblem } from "@bulrush/proto";
 import type { HealthAggregator, Logger } from "@bulrush/runtime";
-import type { AgentListener } from "../agent.ts";
+import type { AgentListener } from "../listener.ts";
 import { AgentError } from "../errors.ts";
 import { datastoreOf } from "../source/datastore-writer.ts";
 import { ChainedGate } from "./chained-gate.ts";

@@ -16,7 +16,7 @@ import type { ToDataplane } from "@bulrush/proto";
 import type { FlowText } from "@bulrush/verdict";
 import { endpointReports } from "../report/endpoint-report.ts";
 import { type ExplainedHost, explainOnHost, type HostExplanation } from "../report/explain-on-host.ts";
-import { replay } from "./replay.ts";
+import { replay } from "../graph/replay.ts";
 import { type ReviewProblems, StatusMerger } from "./status-merger.ts";
 
 /**

@@ -14,8 +14,8 @@ import {
   parseFlow,
   Services,
 } from "@bulrush/verdict";
-import type { CalcDriver } from "../pipeline/calc-driver.ts";
-import { replay } from "../pipeline/replay.ts";
+import type { CalcDriver } from "../graph/calc-driver.ts";
+import { replay } from "../graph/replay.ts";
 import { withRejections } from "./explain-rejected.ts";
 import { explainResolved, isAllowedByName } from "./explain-resolved.ts";
 import type { RejectedPolicies } from "./rejected-policies.ts";

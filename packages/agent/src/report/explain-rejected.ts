@@ -16,7 +16,7 @@ import {
   resolveFlow,
   type SideVerdict,
 } from "@bulrush/verdict";
-import type { CalcDriver } from "../pipeline/calc-driver.ts";
+import type { CalcDriver } from "../graph/calc-driver.ts";
 
 /** Rejected policies whose reason one explanation gives. The others are counted. */
 const MAX_REASONS = 5;

@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import type { Logger } from "@bulrush/runtime";
-import type { AgentListener } from "../agent.ts";
+import type { AgentListener } from "../listener.ts";
 
 /** Time for `systemd-notify` to exit, after which it is terminated and an error is logged. */
 const TIMEOUT_MS = 60_000;

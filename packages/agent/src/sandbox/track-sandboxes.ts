@@ -6,7 +6,8 @@ import { openRouteConnection, type RouteConnection } from "@bulrush/netlink";
 import type { Sandbox } from "@bulrush/proto";
 import type { Runtime } from "@bulrush/runtime";
 import { bootTimeMs } from "../boot-time.ts";
-import type { Agent, AgentListener } from "../agent.ts";
+import type { AgentHandle } from "../api/agent-handle.ts";
+import type { AgentListener } from "../listener.ts";
 import type { ProcessOptions } from "../config/local-settings.ts";
 import { datastoreOf } from "../source/datastore-writer.ts";
 import { AddressPublisher } from "./address-publisher.ts";
@@ -25,7 +26,7 @@ interface TrackerContext extends Pick<ProcessOptions, "env">, Runtime {
 
 export interface SandboxTracker extends AgentListener {
   /** Gives the agent the current sandboxes before it returns, so that its first ruleset covers them. */
-  start(agent: Pick<Agent, "expectPod" | "setSandboxes" | "syncProblem">): void;
+  start(agent: Pick<AgentHandle, "expectPod" | "setSandboxes" | "syncProblem">): void;
   stop(): Promise<void>;
 }
 

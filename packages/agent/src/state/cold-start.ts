@@ -7,7 +7,7 @@ import { blockWorkloads, type WorkloadScope } from "@bulrush/dataplane";
 import type { NodeResource, Scope } from "@bulrush/model";
 import { openNftConnection } from "@bulrush/nftables";
 import type { Logger } from "@bulrush/runtime";
-import type { AgentListener } from "../agent.ts";
+import type { AgentListener } from "../listener.ts";
 import { jsonFileWriter, readJsonFile } from "./json-file.ts";
 import { NO_POLICY_FILE, SCOPE_FILE } from "./state-files.ts";
 

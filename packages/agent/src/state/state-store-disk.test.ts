@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { Update } from "@bulrush/model";
 import { ManualClock, recordingLogger, type RecordingLogger, tempDirectory } from "@bulrush/testkit";
-import { SnapshotBuffer } from "../pipeline/snapshot-buffer.ts";
+import { SnapshotBuffer } from "../graph/snapshot-buffer.ts";
 import { setting } from "../testing/agent-rig.ts";
 import { deltaRecords, readState } from "./state-files.ts";
 import { StateStore } from "./state-store.ts";

@@ -16,7 +16,7 @@ import type { Update } from "@bulrush/model";
 import type { KindPosition } from "@bulrush/proto";
 import { ManualClock, recordingLogger, type RecordingLogger, tempDirectory } from "@bulrush/testkit";
 import fc from "fast-check";
-import { SnapshotBuffer } from "../pipeline/snapshot-buffer.ts";
+import { SnapshotBuffer } from "../graph/snapshot-buffer.ts";
 import { setting } from "../testing/agent-rig.ts";
 import { encodeRecord } from "./record.ts";
 import { endRecord, readState, snapshotRecord } from "./state-files.ts";

@@ -1,15 +1,15 @@
 import type { FelixConfig } from "@bulrush/config";
 import { type DatastoreWriter, openStatusStore, withDatastoreWriter } from "@bulrush/datastore";
-import { reconcileTunnelAddresses } from "./ipam/reconcile-node.ts";
-import { publishWireguardKey } from "./ipam/wireguard-key.ts";
+import { reconcileTunnelAddresses } from "../ipam/reconcile-node.ts";
+import { publishWireguardKey } from "../ipam/wireguard-key.ts";
 import type { NodeProblem } from "@bulrush/proto";
-import type { AgentListener } from "./agent.ts";
-import type { ModeContext } from "./mode/mode.ts";
-import { CniController } from "./network/cni-controller.ts";
-import { datastoreOf } from "./source/datastore-writer.ts";
-import { StatusReporter } from "./status/status-reporter.ts";
-import { TunnelAddresses } from "./tunnel/tunnel-addresses.ts";
-import { WireguardKeys } from "./tunnel/wireguard-keys.ts";
+import type { AgentListener } from "../listener.ts";
+import type { ModeContext } from "./mode.ts";
+import { CniController } from "../network/cni-controller.ts";
+import { datastoreOf } from "../source/datastore-writer.ts";
+import { StatusReporter } from "../status/status-reporter.ts";
+import { TunnelAddresses } from "../tunnel/tunnel-addresses.ts";
+import { WireguardKeys } from "../tunnel/wireguard-keys.ts";
 
 /** Time to publish a WireGuard public key, after which the attempt fails. */
 const WRITE_TIMEOUT_MS = 30_000;

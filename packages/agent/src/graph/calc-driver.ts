@@ -75,9 +75,7 @@ export interface CalcDriverOptions {
    * not throw.
    */
   readonly begin: (contents: Iterable<Update>) => Promise<GraphSetup | undefined>;
-  /** Validates every update on arrival, from the source or from saved state. This is the agent's trust boundary. */
-  readonly validate: (updates: readonly Update[]) => readonly Update[];
-  /** Saves updates to disk after they have passed through `validate` and `GraphSetup.filter`. */
+  /** Saves updates to disk after they have passed through `GraphSetup.filter`. */
   readonly store?: Pick<StateStore, "append" | "begin"> | undefined;
   readonly events: CalcDriverEvents;
   /** Graph factory that tests can override. Defaults to creating a `CalcGraph`. */
@@ -116,7 +114,7 @@ interface Running {
 }
 
 /**
- * Feeds this host's calculation graph and flushes it to the dataplane.
+ * Feeds this host's calculation graph with validated updates, and flushes it to the dataplane.
  *
  * ```
  *             in sync or beginFromSavedState, and begin() succeeds
@@ -206,7 +204,7 @@ export class CalcDriver implements SourceCallbacks {
    */
   restore(updates: readonly Update[]): void {
     if (this.#state.phase !== "collecting") return;
-    this.#state.buffer.add(this.#options.validate(updates));
+    this.#state.buffer.add(updates);
     this.#state.isSaved = true;
     this.#superseded = new Map();
   }
@@ -226,7 +224,7 @@ export class CalcDriver implements SourceCallbacks {
   rebuild(read: (onUpdates: (updates: readonly Update[]) => void) => Promise<boolean>): Promise<boolean> {
     return this.#queue(async () => {
       const buffer = new SnapshotBuffer();
-      const isRead = await read((updates) => buffer.add(this.#options.validate(updates)));
+      const isRead = await read((updates) => buffer.add(updates));
       if (!isRead || this.#state.phase !== "running") return false;
       if (this.#counts !== undefined) buffer.add([this.#counts]);
       this.#state = { phase: "collecting", buffer, isSaved: true, isComplete: true, previous: this.#state };
@@ -255,11 +253,10 @@ export class CalcDriver implements SourceCallbacks {
     });
   }
 
-  onUpdates(received: readonly Update[]): Promise<void> {
+  onUpdates(updates: readonly Update[]): Promise<void> {
     return this.#queue(async () => {
       const state = this.#state;
       if (state.phase === "stopped") return;
-      const updates = this.#options.validate(received);
       if (state.phase === "collecting") {
         for (const { key, path } of updates) {
           if (key.type !== "WorkloadEndpoint" || this.#superseded?.has(path) !== false) continue;

@@ -1,9 +1,9 @@
 import type { Update } from "@bulrush/model";
 import type { Runtime } from "@bulrush/runtime";
-import { firstDeadlineMs } from "../pipeline/rollback-timer.ts";
-import { SnapshotBuffer } from "../pipeline/snapshot-buffer.ts";
+import { firstDeadlineMs } from "../graph/rollback-timer.ts";
+import { SnapshotBuffer } from "../graph/snapshot-buffer.ts";
 import type { RestoredState } from "../source/source.ts";
-import type { StateStore } from "./state-store.ts";
+import type { StateStore } from "../state/state-store.ts";
 
 /**
  * How long the agent waits for Typha or the datastore before it uses the state saved on disk. Current data is

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { CalcGraph, type CalcGraphOptions, type CalcMessage } from "@bulrush/calc";
 import { formatKey, type SyncStatus, type Update } from "@bulrush/model";
 import { ManualClock } from "@bulrush/testkit";
+import { ValidationStage } from "../pipeline/validation-stage.ts";
 import { CalcDriver, type CalcDriverOptions, type GraphSetup } from "./calc-driver.ts";
 
 /** Returns an update of the global setting `name`, used as a minimal key-value pair. */
@@ -75,7 +76,6 @@ function rig(
     hostname: "h",
     clock,
     store: options.store,
-    validate: (updates) => updates.filter(({ value }) => value !== "invalid"),
     begin: (contents) => {
       log.push(`begin ${[...contents].length}`);
       return Promise.resolve(state.ready ? graphSetup : undefined);
@@ -266,7 +266,9 @@ test("CalcDriver forwards later statuses to the graph and sends nothing after st
 });
 
 test("validates restored, received and reloaded updates", async () => {
-  const { driver, log } = rig();
+  const { driver: next, log } = rig();
+  const validate = (updates: readonly Update[]) => updates.filter(({ value }) => value !== "invalid");
+  const driver = new ValidationStage({ validator: { validate }, listeners: [], next });
   const batch = ["valid", "invalid"].map(
     (name): Update => ({ key: { type: "GlobalConfig", name }, path: name, value: name, revision: "1", type: "new" }),
   );
@@ -281,6 +283,22 @@ test("validates restored, received and reloaded updates", async () => {
     log.filter((line) => line.includes("valid")),
     ["graph valid", "graph valid", "graph valid"],
   );
+});
+
+test("validates an update that arrives during a rebuild after the saved updates", async () => {
+  const seen: string[] = [];
+  const stage = new ValidationStage({
+    validator: { validate: (updates) => updates },
+    listeners: [{ onInput: (updates) => void seen.push(...updates.map(({ type }) => type)) }],
+    next: rig().driver,
+  });
+  await stage.onStatusUpdated("in-sync");
+  const rebuilt = stage.rebuild(async (onUpdates) => {
+    onUpdates([kv("a")]);
+    return true;
+  });
+  await Promise.all([rebuilt, stage.onUpdates([deletionOf("a")])]);
+  assert.deepEqual(seen, ["new", "deleted"]);
 });
 
 test("does not save changes of the cluster counts, and still gives them to a rebuilt graph", async () => {

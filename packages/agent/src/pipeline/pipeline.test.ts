@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type AgentRig, agentRig, readyFlag } from "../testing/agent-rig.ts";
+
+const OUTAGES: Record<string, (rig: AgentRig) => unknown> = {
+  "the connection is lost": ({ source }) => source.onConnectionChange?.({ connected: false, detail: "" }),
+  "Typha cannot follow pods": ({ source }) =>
+    source.onConnectionChange?.({ connected: true, mayMissPods: true, detail: "" }),
+  "the datastore is out of sync": ({ source }) => source.onStatusUpdated("resync"),
+};
+
+for (const [name, cause] of Object.entries(OUTAGES))
+  test(`tells a silent dataplane that its input is stale when ${name}`, async (t) => {
+    const rig = agentRig();
+    t.after(() => rig.agent.stop());
+    await rig.sync([readyFlag()]);
+    assert.equal(rig.dataplane.isStale, false);
+
+    await cause(rig);
+    assert.equal(rig.dataplane.isStale, true);
+
+    rig.report = { connected: true, detail: "" };
+    await rig.source.onStatusUpdated("in-sync");
+    rig.dataplane.status("in-sync", "");
+    assert.equal(rig.dataplane.isStale, false);
+  });
