@@ -18,7 +18,7 @@ const LAYERS = [
 /** Folders and files of `src` from the lowest to the highest, for packages that have layers of their own. */
 const FOLDER_LAYERS = {
   agent: [
-    ["boot-time.ts", "errors.ts", "listener.ts", "serial-queue.ts", "thread-pool.ts"],
+    ["boot-time.ts", "errors.ts", "listener.ts", "thread-pool.ts"],
     ["heap", "ipam", "state", "status"],
     ["source"],
     ["flows", "graph", "network", "tunnel"],
