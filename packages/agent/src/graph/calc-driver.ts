@@ -154,7 +154,8 @@ export class CalcDriver implements SourceCallbacks {
 
   constructor(options: CalcDriverOptions) {
     this.#options = options;
-    this.#rollbacks = new RollbackTimer(options.clock, () => void this.#queue(() => this.#revertDue()).catch(() => {}));
+    // A failure ends the process, and the next one reverts the change. Ignoring it would keep an expired change enforced.
+    this.#rollbacks = new RollbackTimer(options.clock, () => void this.#queue(() => this.#revertDue()));
     this.#state = { phase: "collecting", buffer: new SnapshotBuffer(), isSaved: false, isComplete: false };
   }
 
