@@ -103,7 +103,7 @@ export class DataplaneStage {
     this.#state = { phase: "running", dataplane, encapsulation };
     this.#options.onPrepared(dataplane);
     const mark = (sequence: number): void => {
-      dataplane.setInputs({ replacedByStaged: this.#upstream.replacedByStaged() });
+      this.#updateInputs();
       reloader.markAfterReloads(() => dataplane.mark(sequence));
     };
     return {
@@ -119,11 +119,15 @@ export class DataplaneStage {
   }
 
   /**
-   * Tells the dataplane at once that its input is stale. It learns of a recovery after its next status report, because
-   * the updates that it missed are still on their way when the source reconnects.
+   * Tells the dataplane at once that its input is stale. It learns of a recovery at the next mark or status report,
+   * because the updates that it missed are still on their way when the source reconnects.
    */
   onUpstreamChange(): void {
     if (this.#upstream.isStale()) this.live?.setInputs({ isStale: true });
+  }
+
+  #updateInputs(): void {
+    this.live?.setInputs({ isStale: this.#upstream.isStale(), replacedByStaged: this.#upstream.replacedByStaged() });
   }
 
   #start(config: DataplaneConfig): Promise<LiveDataplane> {
@@ -131,9 +135,8 @@ export class DataplaneStage {
     const events: DataplaneEvents = {
       ...dataplaneEvents,
       onStatus: (status) => {
-        // Not every source has marks, which also pass `replacedByStaged` on.
-        const replacedByStaged = this.#upstream.replacedByStaged();
-        this.live?.setInputs({ isStale: this.#upstream.isStale(), replacedByStaged });
+        // Not every source has marks, which also update the inputs.
+        this.#updateInputs();
         dataplaneEvents.onStatus?.(status);
       },
     };

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { waitFor } from "@bulrush/testkit";
 import { type AgentRig, agentRig, readyFlag } from "../testing/agent-rig.ts";
 
 const OUTAGES: Record<string, (rig: AgentRig) => unknown> = {
@@ -24,3 +25,14 @@ for (const [name, cause] of Object.entries(OUTAGES))
     rig.dataplane.status("in-sync", "");
     assert.equal(rig.dataplane.isStale, false);
   });
+
+test("tells a silent dataplane of a recovery once the source has caught up", async (t) => {
+  const rig = agentRig();
+  t.after(() => rig.agent.stop());
+  await rig.sync([readyFlag()]);
+  rig.report = { connected: false, detail: "" };
+  rig.report = { connected: true, detail: "" };
+  assert.equal(rig.dataplane.isStale, true);
+  await rig.source.onSequence?.(2);
+  await waitFor(() => !rig.dataplane.isStale);
+});

@@ -12,7 +12,7 @@ interface ValidationStageOptions {
 
 /**
  * The agent's trust boundary. Every update passes through it on the way to the graph, whether it comes from the source
- * or from the saved state.
+ * or from the saved state. Only the check for spoofed addresses runs later, because it needs the graph's settings.
  *
  * Invariant: updates are validated in the order in which the graph receives them. The validator and the listeners keep
  * the latest value of a key, which an older value from the disk must not replace.
