@@ -136,10 +136,10 @@ export function randomHostResources(choices: Choices, withUntracked: boolean, wi
       calico("IPPool", `pool-${i}`, { cidr, natOutgoing, vxlanMode: withOverlay ? "Always" : "Never" }),
     ),
     ...NODES.flatMap(({ name: node, addresses }) =>
-      choices.pick([[], ["eth0"], ["eth0"], ["*"], ["*"], ["eth0", "*"]]).map((interfaceName) => {
+      choices.pick([[], ["eth0"], ["eth0"], ["*"], ["*"], ["eth0", "*"], ["lo", "*"]]).map((interfaceName) => {
         const profiles = choices.chance(0.7) ? ["projectcalico-default-allow"] : [];
         const spec = { node, interfaceName, profiles, ...(interfaceName === "eth0" && { expectedIPs: addresses }) };
-        return calico("HostEndpoint", `${node}-${interfaceName === "*" ? "all" : "eth0"}`, spec, { host: node });
+        return calico("HostEndpoint", `${node}-${interfaceName === "*" ? "all" : interfaceName}`, spec, { host: node });
       }),
     ),
     calico("Tier", "hosts", { order: 0.5, defaultAction: choices.pick(["Pass", "Pass", "Deny"]) }),

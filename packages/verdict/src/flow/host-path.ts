@@ -127,11 +127,13 @@ function traversalsOf(state: DataplaneState, hop: Hop, { source, destination }: 
   const match = uplink(source);
   const hasUntracked = hop.translates ? !isToSelf : to === "network";
   const untracked = hasUntracked ? (["untracked"] as const) : [];
-  if (to === "network") return [{ match, direction: "egress", stages: [...untracked, "normal"] }];
-  const beforeDnat: Traversal = { match, direction: "egress", stages: untracked };
-  if (to === "workload") return [beforeDnat];
-  if (to === "tunnel") return [beforeDnat, { match: wildcard, direction: "egress", stages: ["normal"] }];
   const loopback = loopbackEndpoint(state, node);
+  const toOwnPort: Traversal[] =
+    hop.translates && isToSelf ? [{ match: loopback, direction: "egress", stages: ["untracked"] }] : [];
+  if (to === "network") return [...toOwnPort, { match, direction: "egress", stages: [...untracked, "normal"] }];
+  const beforeDnat: Traversal = { match, direction: "egress", stages: untracked };
+  if (to === "workload") return [...toOwnPort, beforeDnat];
+  if (to === "tunnel") return [...toOwnPort, beforeDnat, { match: wildcard, direction: "egress", stages: ["normal"] }];
   return [
     beforeDnat,
     { match: loopback, direction: "egress", stages: hasUntracked ? ["normal"] : ["untracked", "normal"] },
