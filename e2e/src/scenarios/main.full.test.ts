@@ -24,7 +24,8 @@ test("rejects an unknown scenario", () => {
 });
 
 test("reports a scenario that cannot run as skipped, not as passed", () => {
-  const { status, stdout } = run(["direct"], { CI: "", XDG_CACHE_HOME: "/nonexistent" });
+  // With Go on the PATH, the scenario would build the servers that it lacks.
+  const { status, stdout } = run(["direct"], { CI: "", PATH: "", XDG_CACHE_HOME: "/nonexistent" });
   assert.equal(status, 77);
   assert.deepEqual(Object.keys(JSON.parse(stdout) as object), ["scenario", "skipped"]);
 });

@@ -422,7 +422,8 @@ test("a node's page shows its agent, pods, flows and gaps, and its own problems 
   assert.ok((await rowsOf(page, "Pods")).every(([pod]) => pod !== "shop/web"));
   assert.deepEqual(
     (await rowsOf(page, "Flows")).map((row) => row[6]),
-    ["elm", "elm", "elm", "elm"],
+    // An allowed call from oak names its source's node, as on the Flows page.
+    ["elm", "elm", "oak", "elm"],
   );
   await page.keyboard.press("5");
   await click("a[href$='name=ash']");

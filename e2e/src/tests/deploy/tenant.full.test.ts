@@ -290,7 +290,7 @@ describe("a tenant", { skip: skipWithoutKube() || skipWithoutServiceProxy() }, (
     assert.doesNotMatch(await page.content(), /secret/);
     await page.click("nav a[href*=policies]");
     await waitForText(page, /Ingress isolated/i);
-    assert.deepEqual(await rowsOf(page, "Isolated workloads"), [["shop", "2", "1", "0"]]);
+    assert.deepEqual(await rowsOf(page, "Isolated workloads"), [["shop", "2", "1", "0", "Ingress: web"]]);
   });
 
   test("does the five steps, and widens no rule for a peer that it may not read", async () => {

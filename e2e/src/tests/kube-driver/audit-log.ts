@@ -53,6 +53,8 @@ export class AuditLog {
     for (const { stage, verb, requestURI, objectRef, responseStatus } of this.#eventsOf(namespace, serviceAccount)) {
       // A list of one item only checks that the server responds.
       if (!["list", "watch"].includes(verb) || responseStatus?.code !== 200 || /limit=1\b/.test(requestURI)) continue;
+      // A scrape of the fleet's gauges looks up the replicas behind Typha's own Service.
+      if (verb === "list" && /labelSelector=[^&]*calico-typha/.test(requestURI)) continue;
       const name = `${objectRef?.apiGroup ?? ""}/${objectRef?.resource}`;
       const counts = reads.get(name) ?? { lists: 0, openWatches: 0 };
       reads.set(name, counts);
