@@ -64,7 +64,7 @@ test("the notes say where bulrushctl is, for a release and for a clone", async (
     return output.slice(output.indexOf("\nNOTES:"));
   };
   const ofRelease = await notesOf(chart);
-  assert.ok(ofRelease.includes(`${docsUrl}/how-to/check-the-fleet.md#install-bulrushctl`), ofRelease);
+  assert.ok(ofRelease.includes(`${docsUrl}/how-to/prerequisites.md#install-bulrushctl`), ofRelease);
   assert.doesNotMatch(ofRelease, /clone|repository/);
   assert.match(await notesOf(CHART), /in your clone[^]*node_modules\/\.bin/);
 });

@@ -38,7 +38,7 @@ export async function commandsPage(): Promise<Page> {
   });
   const blocks = [
     "# bulrushctl commands",
-    "`bulrushctl COMMAND --help` prints the same text. See [how to install it](../how-to/check-the-fleet.md), and the [fields of its JSON output](../../packages/addons/ctl/README.md#json-output).",
+    "`bulrushctl COMMAND --help` prints the same text. See [how to install it](../how-to/prerequisites.md#install-bulrushctl), and the [fields of its JSON output](../../packages/addons/ctl/README.md#json-output).",
     table(["Command", "Purpose"], index),
     "## Common options and exit codes",
     optionTable(KUBECONFIG_OPTIONS),
