@@ -101,7 +101,7 @@ admissionPolicies:
   # Admit a static pod outside the host network only in a Namespace labeled bulrush.io/mirror-pods=allowed.
   mirrorPodConsent: false
 
-# The standard roles view, edit and admin may read Calico's namespaced kinds. See docs/how-to/tenants.md.
+# The standard roles view, edit and admin may read Calico's namespaced kinds. See docs/how-to/adopt-policy.md#give-a-team-access-to-its-namespace.
 rbac:
   # Also let edit and admin write Calico NetworkPolicies, whose order can override a global deny in the default tier.
   aggregateCalicoWrites: false
@@ -155,7 +155,7 @@ budget: {}
 nodeIdentity:
   enabled: true
 
-# Report in kubectl whether each policy is enforced. See docs/how-to/policy-status.md. Off during a migration.
+# Report in kubectl whether each policy is enforced. See docs/how-to/change-policy.md#check-a-policys-status. Off during a migration.
 policyStatus:
   enabled: true
 

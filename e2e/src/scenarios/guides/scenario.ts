@@ -37,7 +37,7 @@ import {
 import { Reader } from "./reader.ts";
 import { rotateCertificates } from "./rotate-certificates.ts";
 
-/** Each page of docs/how-to, in the order of the run. A page comes after those that need what it turns off or removes. */
+/** The pages and sections of docs/how-to, in the order of the run. Each follows those that need what it removes. */
 const PAGES: Readonly<Record<string, (reader: Reader) => Promise<void>>> = {
   "check-the-fleet": checkTheFleet,
   "view-flows": viewFlows,

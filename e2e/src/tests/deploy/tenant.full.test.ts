@@ -1,5 +1,5 @@
 /**
- * A tenant with the grants of docs/how-to/tenants.md, against a real API server, role aggregation, Typha and manager.
+ * A tenant with the grants of docs/how-to/adopt-policy.md, against a real API server, role aggregation, Typha and manager.
  * The agent is a sync client that the test controls.
  */
 import assert from "node:assert/strict";

@@ -7,7 +7,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 import { kubernetesSettings, openKube, request } from "./connection.ts";
 
-export const TENANT_GUIDE: string = docsLink("how-to/tenants.md");
+export const TENANT_GUIDE: string = docsLink("how-to/adopt-policy.md#give-a-team-access-to-its-namespace");
 /** Distinguishes the kind from Kubernetes' NetworkPolicy in {@link Unread.kinds}. */
 export const CALICO_POLICY = "Calico NetworkPolicy";
 /** Without these kinds, nothing can be said about a namespace. */

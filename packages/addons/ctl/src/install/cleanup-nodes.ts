@@ -89,7 +89,7 @@ async function run(args: Arguments, io: CommandIo): Promise<number> {
     if (statusFailures.length > 0)
       await io.err.write(
         `error: Some policies still have a status: ${formatList(statusFailures, 3)}\n` +
-          `See ${docsLink("how-to/policy-status.md#turn-off-the-status")}\n`,
+          `See ${docsLink("how-to/change-policy.md#turn-off-the-status")}\n`,
       );
     if (uncleaned.length === 0) return statusFailures.length === 0 ? 0 : 1;
     await io.err.write(

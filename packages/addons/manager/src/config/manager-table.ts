@@ -82,12 +82,12 @@ export const MANAGER_TABLE = {
   PolicyStatus: {
     type: oneOf(["off", "events", "annotations"]),
     default: "off",
-    doc: "How to [report each policy's rollout](../how-to/policy-status.md) on Kubernetes.",
+    doc: "How to [report each policy's rollout](../how-to/change-policy.md#check-a-policys-status) on Kubernetes.",
   },
   RestoreExpired: {
     type: bool(),
     default: true,
-    doc: "Restore the previous spec of a policy whose [deadline](../how-to/confirm-changes.md#after-the-deadline) has passed, or delete it.",
+    doc: "Restore the previous spec of a policy whose [deadline](../how-to/change-policy.md#after-the-deadline) has passed, or delete it.",
   },
   FlowLogsFileEnabled: { type: bool(), doc: "Also write each uploaded flow to a file, as a line of JSON." },
   FlowLogsFileDirectory: { type: text("path"), default: "/var/log/calico/flowlogs", doc: "Directory of that file." },

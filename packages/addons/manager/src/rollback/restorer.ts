@@ -1,4 +1,4 @@
-/** Makes the datastore show what agents enforce after a deadline. See docs/how-to/confirm-changes.md#after-the-deadline. */
+/** Makes the datastore show what agents enforce after a deadline. See docs/how-to/change-policy.md#after-the-deadline. */
 import { Backoff, messageOf, putRecent, setOrDelete, sleep } from "@bulrush/base";
 import { expiredRollback, resourceIdOf, type SpecRollback } from "@bulrush/convert";
 import {

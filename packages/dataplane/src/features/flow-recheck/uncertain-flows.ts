@@ -48,7 +48,7 @@ export class UncertainFlows {
       kind: "ConnectionsKept",
       subject: this.#host.config.FelixHostname,
       message: `Kept connections that policy may deny, such as ${last.example}`,
-      remedy: `See ${docsLink("how-to/revoke-connections.md#uncertain-verdicts")}`,
+      remedy: `See ${docsLink("how-to/change-policy.md#uncertain-verdicts")}`,
     });
   }
 }

@@ -1,4 +1,4 @@
-/** Reads and writes the annotations of a change that reverts itself. See docs/how-to/confirm-changes.md. */
+/** Reads and writes the annotations of a change that reverts itself. See docs/how-to/change-policy.md. */
 import { tryParseJson } from "@bulrush/base";
 import {
   applyDefaults,

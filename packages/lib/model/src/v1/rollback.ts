@@ -1,4 +1,4 @@
-/** Changes that revert themselves unless they are confirmed. See docs/how-to/confirm-changes.md. */
+/** Changes that revert themselves unless they are confirmed. See docs/how-to/change-policy.md#apply-with-a-deadline. */
 import { formatList } from "@bulrush/base";
 import type { Update } from "./update.ts";
 import type { Policy, Rollback } from "./value.ts";
