@@ -25,7 +25,7 @@ export class FrameDecoder {
   }
 }
 
-/** Returns the message type number of an uncompressed frame, or undefined. See "Frame format" in proto/README.md. */
+/** Returns the message type number of an uncompressed frame, or undefined. See "Frame format" in docs/design/protocol.md. */
 export function peekMessageType(frame: Buffer): number | undefined {
   return frame[0] === 0 && ((frame[1] ?? 0) & 0xf0) === 0x90 ? frame[2] : undefined;
 }

@@ -19,7 +19,6 @@ const PAGES = [
   ...globSync("docs/**/*.md", { cwd: REPOSITORY, exclude: PROGRAM_OUTPUT }),
   "deploy/README.md",
   "deploy/helm/bulrush/README.md",
-  "proto/wire-fields.md",
   "README.md",
   "DESIGN.md",
   "SECURITY.md",
@@ -94,12 +93,12 @@ test("relative links resolve to existing files and headings", () => {
   }
 });
 
-test("each file that the tour links to declares the function or class that the link names", () => {
-  const links = [...readText("packages/README.md").matchAll(/\[`([#\w]+)`\]\(([^)]+\.ts)\)/g)];
+test("each file that the architecture page links to declares the function or class that the link names", () => {
+  const links = [...readText("docs/design/architecture.md").matchAll(/\[`([#\w]+)`\]\(([^)]+\.ts)\)/g)];
   assert.ok(links.length > 0);
-  for (const [, name, file] of links) {
+  for (const [, name, file = ""] of links) {
     const declaration = new RegExp(`^(?:export (?:function|class) | {2}(?:async )?)${name}[ (<]`, "m");
-    assert.ok(declaration.test(readText(`packages/${file}`)), `packages/${file} does not declare ${name}`);
+    assert.ok(declaration.test(readText(join("docs/design", file))), `${file} does not declare ${name}`);
   }
 });
 

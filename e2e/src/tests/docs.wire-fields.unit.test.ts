@@ -1,4 +1,4 @@
-/** Checks that wire-fields.md describes exactly the fields that are on the wire, each by its full path. */
+/** Checks that the documentation describes exactly the fields that are on the wire, each by its full path. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type KV, type Lifetime, PROTOCOL_VERSION } from "@bulrush/proto";
@@ -47,7 +47,7 @@ function codeSpans(text: string): string[] {
 
 /** Returns the paths that have a description. A line "Fields of `a` and `b`:" names the parents of the next table. */
 function documentedFields(): string[] {
-  const page = read("proto/wire-fields.md");
+  const page = read("docs/design/protocol.md") + read("docs/design/flows.md");
   const paths: string[] = [];
   for (const [, parents = "", table = ""] of page.matchAll(/^Fields of (.*):\n\n((?:\|.*\n)+)/gm)) {
     const describedRows = [...table.matchAll(/^\| ([^|]+) \| [^|\s]/gm)];
@@ -57,7 +57,7 @@ function documentedFields(): string[] {
   return paths;
 }
 
-test("wire-fields.md describes every field of the sync protocol and the flow upload, and no other", () => {
+test("every field of the sync protocol and the flow upload is described once, and no other", () => {
   const onWire = new Set([
     ...messageFields(),
     ...typeFields<KV>("kv", { path: true, value: true, revision: true, updateType: true, lifetime: true }),
@@ -65,8 +65,10 @@ test("wire-fields.md describes every field of the sync protocol and the flow upl
     ...schemaFields("upload", flowUpload),
     ...typeFields<UploadReceipt>("receipt", { staleRepeats: true, tickets: true, clockOffsetMs: true }),
   ]);
-  const documented = new Set(documentedFields());
+  const described = documentedFields();
+  const repeated = described.filter((path, index) => described.indexOf(path) !== index);
+  const documented = new Set(described);
   const undocumented = [...onWire.difference(documented)];
   const obsolete = [...documented.difference(onWire)];
-  assert.deepEqual({ undocumented, obsolete }, { undocumented: [], obsolete: [] });
+  assert.deepEqual({ undocumented, obsolete, repeated }, { undocumented: [], obsolete: [], repeated: [] });
 });

@@ -1,7 +1,7 @@
 /**
  * Replays the recorded session of each supported protocol version into the current client and server. A session has
  * three connections: a full stream, a reconnect to the same server, and a scoped stream from another server. See
- * "Versions" in proto/README.md for how to record a new version.
+ * "Change the format" in proto/README.md for how to record a new version.
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";

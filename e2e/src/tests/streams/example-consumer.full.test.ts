@@ -1,4 +1,4 @@
-/** Runs the example in docs/reference/streams.md against a real Typha, and checks the page's table of keys. */
+/** Runs the example in docs/design/protocol.md against a real Typha, and checks the page's table of keys. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -15,7 +15,7 @@ import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { calico } from "../../harness/resources.ts";
 
-const PAGE = readFileSync(join(REPOSITORY, "docs/reference/streams.md"), "utf8");
+const PAGE = readFileSync(join(REPOSITORY, "docs/design/protocol.md"), "utf8");
 const PEER = { peerIP: "192.0.2.9", asNumber: 64512 };
 const REQUEST = { node: "x", classes: ["BGP"], updatePeriodSeconds: 10 };
 
@@ -68,7 +68,8 @@ test("each stream has exactly the documented keys", async (t) => {
     calico("CalicoNodeStatus", "x", REQUEST),
     calico("Tier", "x", { order: 1 }),
   ]);
-  const rows = [...PAGE.matchAll(/^\| `((?:V3)?\/[^`]+)`[^|]*\|([^|]+)\|/gm)];
+  const section = must(/^### The other streams\n([^]*?)^#/m.exec(PAGE)?.[1], "the table of keys");
+  const rows = [...section.matchAll(/^\| `((?:V3)?\/[^`]+)`[^|]*\|([^|]+)\|/gm)];
   for (const syncer of ["bgp", "tunnel-ip-allocation", "node-status"] as const) {
     const paths: string[] = [];
     const client = startTestClient(

@@ -16,7 +16,7 @@ import { encodeRecord, readRecords } from "./record.ts";
  *  journal.g+1 header | delta, ...                     continues after the last complete record of journal.g
  * ```
  *
- * Headers are JSON; the other records are sync protocol frames (proto/README.md). Generations order the files. Deltas
+ * Headers are JSON; the other records are sync protocol frames (docs/design/protocol.md). Generations order the files. Deltas
  * are numbered consecutively across journals, so that a gap is detected. If a batch of updates needs several records,
  * only the last one advances the sequence number, and the batch is restored only if that record is complete.
  *

@@ -43,7 +43,7 @@ interface Claim extends ServiceClaim {
 }
 
 /**
- * Computes the `ServiceAddress` keys from the updates of the `felix` syncer, by the rules in docs/reference/streams.md.
+ * Computes the `ServiceAddress` keys from the updates of the `felix` syncer, by the rules in docs/reference/bgp.md.
  * The result depends only on the current objects. While no range is advertised, it only records its inputs.
  *
  * Invariant: after `flush`, `#claimsOf` and `#claimsTo` hold the same claims.
