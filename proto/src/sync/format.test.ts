@@ -86,7 +86,11 @@ test("messages and values have the shapes pinned for this protocol version", () 
   const format = `${describeMessages()}\n\n${values.sort().join("\n")}\n`;
   const file = new URL("format.txt", VERSION_DIRECTORY);
   if (process.env["BULRUSH_REWRITE"] === "1" && !existsSync(file)) writeFileSync(file, format);
-  assert.equal(format, readFileSync(file, "utf8"), 'The wire format changed. See "Change the format" in proto/README.md.');
+  assert.equal(
+    format,
+    readFileSync(file, "utf8"),
+    'The wire format changed. See "Change the format" in proto/README.md.',
+  );
 });
 
 test("the recording of this protocol version contains every type of value", () => {
