@@ -101,7 +101,7 @@ describe("the documentation site", { skip: skipWithoutBrowser() }, () => {
   });
 
   for (const [query, target] of Object.entries({
-    uninstall: "how-to/uninstall.html",
+    uninstall: "how-to/upgrade.html",
     FELIX_HEALTHPORT: "reference/agent-settings.html#healthport",
     AgentLagging: "reference/problem-codes.html#agentlagging",
   }))

@@ -83,7 +83,7 @@ function readerOf(input: Readable): (msg: string) => Promise<ToDataplane> {
 
 describe("graph stream", { timeout: 120_000 }, () => {
   it("gives the documented example the documented output, and frees its slot when it exits", async (t) => {
-    const guide = readFileSync(new URL("../../../../docs/how-to/consume-policy.md", import.meta.url), "utf8");
+    const guide = readFileSync(new URL("../../../../docs/reference/policy-stream.md", import.meta.url), "utf8");
     const block = (language: string): string => must(guide.split(`\`\`\`${language}`)[1]?.split("```")[0], language);
     const [path, program] = [join(directory, "agent.sock"), join(directory, "watch-policy.mjs")];
     writeFileSync(program, block("js"));

@@ -37,13 +37,13 @@ export const DATASTORE_ERROR_CODES = [
   /** The datastore configuration is invalid or inconsistent. */
   "DATASTORE_BAD_CONFIG",
   /**
-   * The datastore contains data from a Calico version before 3.0. Remedy: Convert it with Calico's upgrade from 2.6 to
-   * 3.x.
+   * The datastore contains data from a Calico version before 3.0. Remedy: On Kubernetes, convert it with
+   * `bulrushctl initialize`. On etcd, use Calico's upgrade from 2.6 to 3.x.
    */
   "DATASTORE_LEGACY_DATA",
   /**
    * The required ClusterInformation resource `default` does not exist. Remedy: Run `bulrushctl initialize` with write
-   * access to the datastore.
+   * access to the datastore. If the CRDs are missing, add `--install-crds`.
    */
   "DATASTORE_NOT_INITIALIZED",
   /** A failure that no other code covers. */
