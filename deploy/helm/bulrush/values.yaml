@@ -178,7 +178,7 @@ manager:
   postgresql:
     # A Secret whose key "uri" is the URL of a PostgreSQL database. If set, the database replaces SQLite.
     secret: ""
-  # See docs/how-to/export-flows.md.
+  # See docs/how-to/storage.md#export-flows.
   flowExport:
     # Write JSON lines to /var/log/calico/flowlogs on the manager's node.
     file: false

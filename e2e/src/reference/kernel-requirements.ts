@@ -10,7 +10,7 @@ const REQUIRED = `## Required features
 
 Without one of these, the agent stays up and unready, and reports [\`UnsupportedKernel\`](problem-codes.md#unsupportedkernel).
 It changes nothing on a host that has never enforced policy. Any other host keeps failing closed as far as its kernel allows.
-To unblock its pods, [uninstall Bulrush](../how-to/uninstall.md). On a standalone host, stop the agent and run \`bulrush-agent cleanup\`. An agent that programs nothing probes again every minute,
+To unblock its pods, [uninstall Bulrush](../how-to/upgrade.md#uninstall). On a standalone host, stop the agent and run \`bulrush-agent cleanup\`. An agent that programs nothing probes again every minute,
 and restarts once the features are there. From Linux 5.17, counters are part of \`CONFIG_NF_TABLES\`.`;
 
 const CONDITIONAL = `## Features that some nodes require

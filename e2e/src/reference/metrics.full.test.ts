@@ -121,7 +121,7 @@ labTests(import.meta.filename, () => {
     );
     const blocks = [
       "# Metrics",
-      "[Enable monitoring](../how-to/monitor.md) to serve these metrics at `/metrics`, along with the standard `process_*` and `nodejs_*` metrics. The metrics of an optional feature may be absent while it is off.",
+      "[Enable monitoring](../how-to/monitor.md#enable-metrics-dashboards-and-alerts) to serve these metrics at `/metrics`, along with the standard `process_*` and `nodejs_*` metrics. The metrics of an optional feature may be absent while it is off.",
       ...Object.entries(programs).flatMap(([title, metrics]) => [`## ${title}`, metricTable(metrics)]),
     ];
     assertPage(

@@ -94,7 +94,7 @@ async function run(args: Arguments, io: CommandIo): Promise<number> {
     if (uncleaned.length === 0) return statusFailures.length === 0 ? 0 : 1;
     await io.err.write(
       `error: Some nodes were not cleaned:\n  ${uncleaned.map(printable).join("\n  ")}\n` +
-        `They keep the last policy and drop the traffic of new pods. See ${docsLink("how-to/uninstall.md#clean-up-nodes-later")}\n`,
+        `They keep the last policy and drop the traffic of new pods. See ${docsLink("how-to/upgrade.md#clean-up-nodes-later")}\n`,
     );
     return 1;
   } finally {

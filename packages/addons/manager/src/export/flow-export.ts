@@ -16,7 +16,7 @@ interface FlowExport {
 
 /**
  * Starts sending flows to a file, an OTLP receiver or both. Returns undefined if the settings enable neither. Each
- * target's libraries are loaded on its first use. See docs/how-to/export-flows.md.
+ * target's libraries are loaded on its first use. See docs/how-to/storage.md#export-flows.
  */
 export function startFlowExport(
   context: Pick<Context, "config" | "env" | "clock" | "logger" | "metrics">,

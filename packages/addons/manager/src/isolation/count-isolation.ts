@@ -3,7 +3,7 @@
  * the metadata service and allows the rest would make the whole cluster look isolated.
  *
  * A pod is isolated in a direction if, in each of its IP families, policy denies a probe with an unknown pod or with an
- * unknown public address. A workload is isolated if all of its pods are. See docs/how-to/check-the-fleet.md.
+ * unknown public address. A workload is isolated if all of its pods are. See docs/how-to/monitor.md#what-isolated-means.
  */
 import { compareStrings, getOrInsert, must } from "@bulrush/base";
 import { Dispatcher, isNormal, isStaged, orderTiers, PolicyState, UnorderedTiers } from "@bulrush/calc";
