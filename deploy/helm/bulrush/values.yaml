@@ -31,7 +31,7 @@ networking:
   natOutgoing: true
   # MTU of pods and tunnels. 0 derives it from the node's MTU.
   mtu: 0
-  # The DaemonSet bulrush-bgp, which is scheduled like the agent. See docs/how-to/bgp.md.
+  # The DaemonSet bulrush-bgp, which is scheduled like the agent. See docs/how-to/pod-networking.md.
   bgp:
     # Secrets in the release's namespace that hold BGP passwords. Every node can read them.
     secrets: []
@@ -66,7 +66,7 @@ cniGate:
   enabled: true
 
 # Once the cluster has a policy, keep ordinary pods off a new Node until its agent enforces. Has no effect without
-# admissionPolicies.enabled and the webhook. See docs/how-to/startup-taint.md.
+# admissionPolicies.enabled and the webhook. See docs/how-to/kubernetes.md#protect-new-nodes-with-a-startup-taint.
 startupTaint:
   enabled: true
 
@@ -77,7 +77,7 @@ migration:
 
 # The container runtime's CNI directories on the nodes.
 cni:
-  # The directory of network configurations. See docs/how-to/distributions.md.
+  # The directory of network configurations. See docs/how-to/kubernetes.md#distributions.
   confDir: /etc/cni/net.d
   # The directory of plugins.
   binDir: /opt/cni/bin

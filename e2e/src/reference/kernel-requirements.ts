@@ -22,7 +22,7 @@ const OPTIONAL = `## Optional features
 
 Without one of these, the agent enforces policy and is ready. \`bulrushctl status\` names the option in a
 [\`MissingKernelFeature\`](problem-codes.md#missingkernelfeature) warning. With the
-[hardened profile](../how-to/distributions.md#hardened-profile), the agent is unready on the nodes in the last column.`;
+[hardened profile](../how-to/kubernetes.md#hardened-profile), the agent is unready on the nodes in the last column.`;
 
 const DEVICES = `## Devices
 

@@ -64,9 +64,10 @@ async function runOffline(block: ShellBlock): Promise<void> {
 
 // This also covers prerequisites, and the blocks that only a cluster can run.
 test("no how-to guide needs a clone", () => {
-  // The node_modules of that page is the one into which npm installs Bulrush.
-  for (const page of globSync("docs/how-to/*.md", { cwd: REPOSITORY, exclude: ["**/install-with-npm.md"] }))
-    assert.doesNotMatch(readFileSync(join(REPOSITORY, page), "utf8"), /node_modules|(?<!\.\.\/)\be2e\/|npm run/, page);
+  // npm installs Bulrush into lib/bulrush/node_modules, which is not a clone's.
+  const needsClone = /(?<!lib\/bulrush\/)node_modules|(?<!\.\.\/)\be2e\/|npm run/;
+  for (const page of globSync("docs/how-to/*.md", { cwd: REPOSITORY }))
+    assert.doesNotMatch(readFileSync(join(REPOSITORY, page), "utf8"), needsClone, page);
 });
 
 describe("shell blocks", () => {

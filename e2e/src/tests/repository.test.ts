@@ -57,7 +57,7 @@ test("the workflows pin each action to a commit, and only the publishing jobs ma
 });
 
 test("the job that signs as the identity that users verify neither installs nor builds", () => {
-  const [signer = ""] = /\.github\/workflows\/[^@]+/.exec(read("docs/how-to/verify-a-release.md")) ?? [];
+  const [signer = ""] = /\.github\/workflows\/[^@]+/.exec(read("docs/how-to/kubernetes.md")) ?? [];
   assert.ok(read(".github/actions/connectivity-diff/step.sh").includes(`/${signer}@refs/tags/`));
   const { jobs } = parse(read(signer)) as { jobs: { release: { steps: { uses?: string; run?: string }[] } } };
   const actions = jobs.release.steps.flatMap(({ uses }) => uses?.split("@")[0] ?? []);

@@ -81,7 +81,7 @@ describe("the documentation site", { skip: skipWithoutBrowser() }, () => {
   });
 
   test("links lead to headings of other pages, and to the repository for other files", async () => {
-    await open("how-to/bgp.html");
+    await open("how-to/pod-networking.html");
     await page.locator("main a[href$='troubleshooting.html#bgpsessiondown']").click();
     await waitForText(page, /^Troubleshooting[^]*BGPSessionDown/);
     await open("reference/helm-values.html");

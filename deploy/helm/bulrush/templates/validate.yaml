@@ -23,7 +23,7 @@
 {{- $installed := toJson (lookup "apps/v1" "DaemonSet" .Release.Namespace "bulrush-agent").spec }}
 {{- $wasBgp := contains `{"name":"FELIX_NETWORKINGMODE","value":"BGP"}` $installed }}
 {{- if and (contains "FELIX_NETWORKINGENABLED" $installed) (ne $wasBgp (eq $mode "bgp")) }}
-  {{- fail (printf "networking.mode cannot change in an upgrade; keep networking.mode=%s, or uninstall first: see %s" (ternary "bgp" "vxlan" $wasBgp) (include "bulrush.docsLink" (list . "how-to/bgp.md#change-the-mode"))) }}
+  {{- fail (printf "networking.mode cannot change in an upgrade; keep networking.mode=%s, or uninstall first: see %s" (ternary "bgp" "vxlan" $wasBgp) (include "bulrush.docsLink" (list . "how-to/pod-networking.md#change-the-networking-mode"))) }}
 {{- end }}
 {{- /*
 0.3.0 turned agent.alwaysFailClosed on for these values. The installed agent shows whether it did. Without access to the

@@ -1,4 +1,4 @@
-# Amazon EKS with the AWS VPC CNI, whose network policy feature must be off. See docs/how-to/distributions.md#eks.
+# Amazon EKS with the AWS VPC CNI, whose network policy feature must be off. See docs/how-to/kubernetes.md#eks.
 agent:
   interfacePrefix: eni
   # The VPC CNI owns the routes.

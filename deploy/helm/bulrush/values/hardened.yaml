@@ -1,4 +1,4 @@
-# Prefers protection to availability. Add it after a distribution's file. See docs/how-to/distributions.md#hardened-profile.
+# Prefers protection to availability. Add it after a distribution's file. See docs/how-to/kubernetes.md#hardened-profile.
 # To keep Typha and the manager off untrusted nodes, also add trusted-nodes.yaml.
 
 agent:

@@ -1,4 +1,4 @@
 # kind with "disableDefaultCNI: true". Bulrush replaces kindnet, which always enforces policy itself.
-# See docs/how-to/distributions.md#kind.
+# See docs/how-to/kubernetes.md#kind.
 networking:
   enabled: true

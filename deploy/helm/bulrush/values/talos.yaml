@@ -1,4 +1,4 @@
-# Talos Linux with its default flannel. See docs/how-to/distributions.md#talos.
+# Talos Linux with its default flannel. See docs/how-to/kubernetes.md#talos.
 cni:
   confDir: /etc/cni/net.d
   binDir: /opt/cni/bin

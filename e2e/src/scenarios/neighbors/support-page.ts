@@ -21,6 +21,6 @@ An imitation creates the devices, routes and rules of a setup, but does not run 
 |---|---|---|---|
 ${rows.join("\n")}
 
-See also the supported [CNI plugins](cni.md), [kube-proxy modes](kube-proxy.md) and [distributions](../how-to/distributions.md).
+See also the supported [CNI plugins](cni.md), [kube-proxy modes](kube-proxy.md) and [distributions](../how-to/kubernetes.md#distributions).
 `;
 }

@@ -1,5 +1,5 @@
 /**
- * Follows docs/how-to/install-packages.md on a Debian guest with systemd, while UDP probes arrive from outside. The
+ * Follows docs/how-to/standalone-host.md on a Debian guest with systemd, while UDP probes arrive from outside. The
  * tests share the guest, and each continues from the state that the previous one left.
  */
 import assert from "node:assert/strict";

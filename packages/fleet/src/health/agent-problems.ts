@@ -60,7 +60,7 @@ export function shadowAgent(node: string, isExpected: boolean): FleetProblem {
  * Reports a tainted node, unless one of its enforcing `agents` gives the reason in a notice.
  *
  * @problem StartupTaintKept A node has the startup taint, so ordinary pods are not scheduled on it. This is normal while
- * the node starts. Remedy: Follow the reason in the message. See docs/how-to/startup-taint.md.
+ * the node starts. Remedy: Follow the reason in the message. See docs/how-to/kubernetes.md#if-a-node-keeps-the-taint.
  */
 export function keptTaint(node: string, agents: readonly ClientView[], isShadow: boolean): FleetProblem[] {
   const notices = agents.flatMap(({ nodeReport }) => nodeReport?.notices?.listed ?? []);

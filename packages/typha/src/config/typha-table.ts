@@ -113,7 +113,7 @@ export const TYPHA_TABLE = {
   },
   AgentDaemonSet: {
     type: text(),
-    doc: "The agents' DaemonSet in `K8sNamespace`. If set, Typha removes the [startup taint](../how-to/startup-taint.md) that it added from a Node that gets no pod of it.",
+    doc: "The agents' DaemonSet in `K8sNamespace`. If set, Typha removes the [startup taint](../how-to/kubernetes.md#protect-new-nodes-with-a-startup-taint) that it added from a Node that gets no pod of it.",
   },
   ReplicaName: {
     type: text(),

@@ -90,6 +90,6 @@ async function freeAllNodes({ logger, cluster, taintedNodes }: TaintReviewOption
     await Promise.all(removals);
   }
   if (failures.length === 0) return UNCHANGED;
-  const link = docsLink("how-to/startup-taint.md#if-a-node-keeps-the-taint");
+  const link = docsLink("how-to/kubernetes.md#if-a-node-keeps-the-taint");
   return { allowed: true, warnings: [`Some Nodes keep Bulrush's startup taint. See ${link}`, ...failures.slice(0, 1)] };
 }

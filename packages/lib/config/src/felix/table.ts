@@ -27,7 +27,7 @@ const STARTUP = settings(
     FelixHostname: { type: text(), nonZero: true, doc: "Name of this Node. Defaults to the lowercase host name." },
     ShadowMode: {
       type: bool(),
-      doc: "Run beside another policy agent, write nothing but the flow spool, and report the connections that would be denied. See [Shadow mode](../how-to/shadow-mode.md).",
+      doc: "Run beside another policy agent, write nothing but the flow spool, and report the connections that would be denied. See [Shadow mode](../how-to/migrate-from-calico.md#check-a-node-in-shadow-mode).",
     },
     Standalone: {
       type: bool(),
@@ -109,7 +109,7 @@ const STARTUP = settings(
     },
     RemoveStartupTaint: {
       type: bool(),
-      doc: "Remove the [startup taint](../how-to/startup-taint.md) from this Node whenever the node enforces policy. Requires `get` and `patch` on Nodes.",
+      doc: "Remove the [startup taint](../how-to/kubernetes.md#protect-new-nodes-with-a-startup-taint) from this Node whenever the node enforces policy. Requires `get` and `patch` on Nodes.",
     },
     StateDir: {
       type: text("path"),
