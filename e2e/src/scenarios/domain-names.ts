@@ -1,3 +1,7 @@
+/**
+ * Checks domain name rules in network namespaces, which is all that `--quick` runs. The full form then checks real
+ * resolvers and clients on a real cluster with the `bridge` network.
+ */
 import { corednsBinary } from "../harness/real-cluster/tools.ts";
 import { runOnCluster } from "./domain-names-cluster/run.ts";
 import { checkInLab } from "./domain-names/lab.ts";

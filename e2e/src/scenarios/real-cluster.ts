@@ -3,6 +3,10 @@
  * harness/real-cluster/traffic.ts under no policy, deny and allow, replaces every pod under traffic, checks the logs,
  * alerts and `helm test`, drains Typha's node, and reboots. The uninstall must leave nothing behind. `--only` selects
  * one of the shorter {@link STAGES}.
+ *
+ * `--quick` installs, enforces and uninstalls with Bulrush's networking. `--only without-manager` does that with
+ * `manager.enabled=false`. `--only reboot` reboots a node under a deny policy with a late agent, and without a policy
+ * while Bulrush is down. `--only rollback` reboots one after a rollback to the earlier release, and after an uninstall.
  */
 import assert from "node:assert/strict";
 import { progress } from "@bulrush/testkit/tools/cache";

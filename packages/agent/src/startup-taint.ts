@@ -10,7 +10,6 @@ import type { AgentListener } from "./listener.ts";
 
 /** How often a tainted node checks whether it enforces policy. The check makes no request. */
 const CHECK_INTERVAL_MS = 500;
-/** The backoff between attempts to remove the taint stops growing at `maxMs`. */
 const RETRY = { initialMs: 1000, maxMs: 30_000 } as const;
 
 interface StartupTaintOptions extends Runtime {

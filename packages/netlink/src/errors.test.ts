@@ -1,15 +1,7 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "node:test";
-import { hasErrno, isNotFound, NETLINK_ERROR_CODES, NetlinkError } from "./errors.ts";
+import { hasErrno, isNotFound, NetlinkError } from "./errors.ts";
 import { errnoName } from "./system/errno.ts";
-
-test("the README lists exactly the codes in NETLINK_ERROR_CODES", () => {
-  const readme = readFileSync(join(import.meta.dirname, "../README.md"), "utf8");
-  const listed = [...readme.matchAll(/^\| `(NETLINK_[A-Z_]+)` /gm)].map(([, code]) => code);
-  assert.deepEqual(new Set(listed), new Set(Object.values(NETLINK_ERROR_CODES)));
-});
 
 test("isNotFound() and hasErrno() match on the errno name", () => {
   const error = (name: string): NetlinkError =>

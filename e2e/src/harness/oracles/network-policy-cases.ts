@@ -1,6 +1,9 @@
 /**
  * Generates NetworkPolicy test cases. Each family varies one part of the specification. The cases contain no verdicts:
  * `cellsOf` computes those with the evaluator. To add a case, add a row to one of the tables.
+ *
+ * oracle-explain.unit.test.ts compares all cases with `explain`. The scenarios `oracle-kernel`, `oracle-vxlan`, `direct`
+ * and `cluster` check them with real packets. `direct` and the short forms sample the families by seed.
  */
 import { seededRandom } from "@bulrush/base";
 import { Choices } from "@bulrush/testkit";

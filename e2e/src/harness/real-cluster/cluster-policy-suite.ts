@@ -1,4 +1,4 @@
-/** The ClusterNetworkPolicy conformance suite. e2e/README.md lists the adaptations that this file makes. */
+/** The ClusterNetworkPolicy conformance suite. "Conformance" in e2e/README.md lists the adaptations that this file makes. */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

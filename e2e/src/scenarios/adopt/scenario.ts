@@ -7,6 +7,8 @@
  *
  * Every other namespace is drafted too, one of them by a tenant. Cluster DNS, a webhook and a database client must then
  * survive a restart of every pod, a new namespace and a new address of the API server.
+ *
+ * `--quick` runs on `flannel-like`. Only the full form replaces a node, and makes all calls after each change.
  */
 import assert from "node:assert/strict";
 import { seededRandom } from "@bulrush/base";

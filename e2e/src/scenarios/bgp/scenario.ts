@@ -5,6 +5,8 @@
  *
  * The full form first checks two IPv4 designs in network namespaces: two racks with two switches each, and a Service
  * range that equals the LAN.
+ *
+ * `--quick` skips the upgrade and the new pods after the uninstall, and only prints the times.
  */
 import { join } from "node:path";
 import { progress } from "@bulrush/testkit/tools/cache";

@@ -1,3 +1,8 @@
+/**
+ * Installs each values file on a node with that distribution's layout. Further stages have layouts without their file
+ * or with a read-only `/opt`, two renders of the chart, a volume that is never provisioned, and an install under the
+ * startup taint.
+ */
 import assert from "node:assert/strict";
 import { waitFor } from "@bulrush/testkit";
 import { progress } from "@bulrush/testkit/tools/cache";

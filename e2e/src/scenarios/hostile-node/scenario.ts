@@ -8,6 +8,8 @@
  * scenario.
  *
  * Root on a node can send any source address through its own tunnel. That residual risk is not checked.
+ *
+ * `--quick` makes fewer random writes, and runs only on Bulrush's networking.
  */
 import { messageOf } from "@bulrush/base";
 import { progress } from "@bulrush/testkit/tools/cache";

@@ -1,3 +1,29 @@
+/**
+ * Tests the threat model of a namespace tenant in SECURITY.md, with default settings and the memory settings of the
+ * images.
+ *
+ * The part "requests" attacks both webhooks and the flow queries of a cluster that also has the manager.
+ *
+ * The part "objects" first attacks a standalone agent with forged and malformed DNS replies, a forged set update, and a
+ * flood that must cause no nftables transaction. It then attacks three clusters in turn: Kubernetes without admission
+ * policies, Kubernetes with them, and a directory. Each gets:
+ *
+ * - The attacks of attacks.ts, and a legitimate policy with 500 peers and 500 ports, which must be enforced exactly.
+ * - Sustained rewriting, for 15 s each: of policies, selectors, NetworkSets, pod labels, pod annotations,
+ *   ServiceAccounts, Services and EndpointSlices, and then of all of them.
+ * - 500 objects from generator.ts. About 200 push one list, map or string to about the largest size that the API server
+ *   accepts. Nesting stops at 2,000 levels, and maps and keyed lists at 10,000 entries. The others multiply up to three
+ *   fields at random sizes. The first cluster gets them one at a time, and the others get them all at once.
+ *
+ * During and after each attack, the scenario changes a policy and a pod's address in another namespace, and waits until
+ * they are enforced. During rewriting, it also changes the address of one of the tenant's pods. It fails if a change
+ * takes two minutes, a process exits, a denied flow opens, an allowed flow in the other namespace closes, or Typha
+ * holds that namespace's changes. The result names the attacks with the longest delays, and the attack that grew a
+ * process's resident memory the most. `totalGrowthMB` is the growth over all attacks.
+ *
+ * The full form also fails if a delay exceeds 5 s, objects grow a process by more than 200 MB, or a request stalls
+ * Typha for more than 500 ms. It is inconclusive unless the machine is idle before and after each cluster.
+ */
 import assert from "node:assert/strict";
 import { maxOf } from "@bulrush/base";
 import { prepareLabBundle } from "../../harness/bundle.ts";
@@ -23,17 +49,6 @@ const GENERATED = ["generated-1", "generated-2", "generated-3"];
 /** Together, these have the attacks of the part "objects", which takes over an hour. */
 export const OBJECT_SHARDS: readonly string[] = [HAND_WRITTEN, ...GENERATED];
 
-/**
- * The part "requests" attacks both webhooks and the flow queries of a cluster that also has the manager.
- *
- * The part "objects" attacks three clusters in turn: Kubernetes without admission policies, Kubernetes with them, and a directory. Each
- * gets the hand-written attacks and sustained rewriting. The first gets the generated objects one at a time, and the
- * others get them all at once. Before that, a pod sends forged, malformed and flooding DNS traffic.
- *
- * Fails if a process exits, a denied flow opens, another namespace's allowed flow closes, or its policy change is not
- * enforced. The full form also fails if a delay exceeds 5 s, an object grows a process by more than 200 MB, or a
- * request stalls Typha for more than 500 ms. On a busy machine, it is inconclusive.
- */
 export const hostileTenant: Scenario = {
   name: "hostile-tenant",
   summary:

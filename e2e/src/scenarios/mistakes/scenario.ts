@@ -1,3 +1,7 @@
+/**
+ * Checks admission, policy status and `--confirm-within` on three nodes. Status and the revert must take at most 2 s.
+ * `--quick` only prints the times.
+ */
 import assert from "node:assert/strict";
 import { waitFor } from "@bulrush/testkit";
 import { progress } from "@bulrush/testkit/tools/cache";

@@ -1,3 +1,12 @@
+/**
+ * Probes each setup of setups.ts without Bulrush, with it, and under a deny-all. Every setup gets two new nodes and a
+ * router, with their own network, mount and PID namespaces. Debian's CNI plugins attach the pods, and the agents have
+ * the settings of the rendered chart. Once the control has passed, each probe is sent once, so a single lost datagram
+ * fails the setup. `--quick` runs the setups with `isQuick`.
+ *
+ * Tailscale is built without its log uploader, and the other programs are unpacked into the cache. Only the nodes see
+ * them, so no daemon or firewall is installed on the machine.
+ */
 import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";

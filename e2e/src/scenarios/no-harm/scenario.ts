@@ -6,6 +6,9 @@
  * The scenario fails if an allowed client fails, if a first datagram to an open server is lost, or if a denied client's
  * packet arrives. As controls, those packets must arrive without a policy, and denied clients must reach a port that is
  * open to everyone. The full form also fails if it misses a timing target, and is inconclusive on a busy machine.
+ *
+ * `--quick` runs fewer pods on `flannel-like`, and checks a cluster without policy while the agent or Typha is frozen
+ * or the API server is down. `--only` selects a stage, such as `no-pod-cidrs`, `policy-elsewhere` or `agent-stopped`.
  */
 import assert from "node:assert/strict";
 import { progress } from "@bulrush/testkit/tools/cache";

@@ -1,3 +1,17 @@
+/**
+ * Runs a real API server and Typha, and for each database two nodes with agents and managers. All use TLS and
+ * node-bound tokens. Four workloads call each other, and the ledger of these calls (ledger.ts) is the oracle.
+ *
+ * 1. Every pod and every node is replaced. SQLite's volume moves with the manager.
+ * 2. The manager is killed during an upload, before the commit and after it.
+ * 3. The managers stop for 10 minutes, or for seconds with `--quick`, while each address goes to another workload again
+ *    and again.
+ * 4. With PostgreSQL, one of two replicas is lost.
+ * 5. One agent stops for a while, which is the only time that the coverage may lack.
+ *
+ * Both ends must count each connection once, in one row. Only a pod that ran during the outage may be an unknown peer,
+ * and none may have another's name.
+ */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf, must } from "@bulrush/base";

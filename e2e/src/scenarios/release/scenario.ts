@@ -5,6 +5,8 @@
  * It then installs the earlier release (see build.ts), which needs the Git history, and follows the upgrade guide there
  * and back. Typha or the agents are held back until policy changes have taken effect in the mixed state. Throughout, no
  * allowed connection may lose a SYN and no denied one may open. The flow record and a tuned upper bound must survive.
+ *
+ * `--quick` builds only for amd64, and holds back only Typha.
  */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";

@@ -1,3 +1,31 @@
+/**
+ * Modeled on etcd's robustness tests. Two Typha replicas and three agents run on each datastore. Two agents find Typha
+ * through its Service, or on etcd through a DNS name. The third reads the datastore itself.
+ *
+ * While faults are injected, workload.ts changes policies, sets, labels and the owner of an address. Each version of an
+ * object opens different ports, and probes send a packet on every flow 25 times a second. The validator in history.ts
+ * is a pure function of the recorded writes and packets. It checks that:
+ *
+ * - No node enforces an older version of an object than it has enforced.
+ * - A flow that is denied before and after a change never passes, and one that is allowed before and after never drops.
+ * - No connection that policy denies survives the reuse of its address.
+ * - Every node converges.
+ *
+ * A fault declares its exceptions. A restore may roll nodes back, a killed agent may lose its last second, a reboot may
+ * drop packets, and anything may happen until the agent has repaired a damaged ruleset or a rebuilt datastore is
+ * complete.
+ *
+ * After each fault, every replica must serve exactly what the datastore has. A restart while nothing changes must cause
+ * no nftables transaction. In a rolling restart, no running replica may list pods again, and the agents must be served
+ * again within 2 s. The short form only reports that time, as `worstAdmissionMs`.
+ *
+ * To add a fault, add a row to one of the `*-faults.ts` tables. Those with a CPU quota are skipped without root.
+ *
+ * - `--quick` runs an idle and a busy rolling restart, and a hung NetworkPolicy watch, on Kubernetes.
+ * - `--seed N` runs a tenth of the faults, and a random pair, on each datastore. Ten consecutive seeds run every fault,
+ *   and can run in parallel. The seed determines the faults, but not the timing.
+ * - `--only lagging-replica+restore` runs the second fault during the first.
+ */
 import { join } from "node:path";
 import { messageOf, must, seededRandom } from "@bulrush/base";
 import { Choices } from "@bulrush/testkit";
@@ -89,10 +117,6 @@ async function runRounds(run: Run, rounds: readonly Round[], { seed, progress }:
   await run.stop();
 }
 
-/**
- * Modeled on etcd's robustness tests. A random workload and continuous probes run against a topology while faults are
- * injected. The validator in history.ts then judges what the probes saw.
- */
 export const robustness: Scenario = {
   name: "robustness",
   summary: "Under faults of the datastore, Typha, agents and kernels, no node goes back in time, leaks or drops",

@@ -76,7 +76,6 @@ export class Secrets {
     const { clock, kube, namespace, onChange, random } = this.#options;
     const signal = AbortSignal.any([this.#options.signal, secret.stop.signal]);
     const collection = { apiVersion: "v1", plural: "secrets", namespace, name };
-    // The backoff between attempts to watch a Secret stops growing at `maxMs`.
     const backoff = new Backoff({ initialMs: 500, maxMs: 15_000 }, random);
     const set = (object: unknown): void => {
       secret.data = fieldsOf(fieldsOf(object)["data"]);

@@ -1,19 +1,17 @@
 import { CodedError } from "@bulrush/base";
 
-/** Every error code that this package throws. The README has the same list. */
-export const CTL_ERROR_CODES = [
+/** Every error code that this package throws. */
+export type CtlErrorCode =
   /** The command line is invalid. Exit code 2. */
-  "CTL_USAGE",
+  | "CTL_USAGE"
   /** A requested file, resource or server is missing or invalid. Exit code 1, or 2 for `diff`, `shadow` and `test`. */
-  "CTL_INPUT",
+  | "CTL_INPUT"
   /** The reader closed the output pipe. The command exits silently, with code 0 unless its input was unusable. */
-  "CTL_OUTPUT_CLOSED",
+  | "CTL_OUTPUT_CLOSED"
   /**
    * Writing the output failed, for example because the disk is full. Exit code 1, or 2 for `diff`, `shadow` and `test`.
    */
-  "CTL_OUTPUT_FAILED",
-] as const;
-export type CtlErrorCode = (typeof CTL_ERROR_CODES)[number];
+  | "CTL_OUTPUT_FAILED";
 
 /** An expected failure that ends a command. The user sees only the message, without a stack trace. */
 export class CtlError extends CodedError<CtlErrorCode> {

@@ -65,7 +65,6 @@ export class FlowUploader {
   constructor(options: UploaderOptions) {
     this.#options = options;
     this.#throttle = new Throttle(options.clock.nowMs(), NEW_FLOWS.burst, NEW_FLOWS.intervalMs, NEW_FLOWS.burst);
-    // The backoff between attempts to upload stops growing at `maxMs`.
     this.#backoff = new Backoff({ initialMs: 1000, maxMs: 15_000 }, options.random);
   }
 

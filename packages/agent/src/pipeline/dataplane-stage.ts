@@ -156,7 +156,6 @@ export class DataplaneStage {
   /** Retries a dataplane start with backoff until it succeeds. Returns undefined on shutdown. */
   async #retry<T>(start: () => Promise<T>): Promise<T | undefined> {
     const { clock, logger, random, shutdown } = this.#options;
-    // The backoff between attempts to start the dataplane stops growing at `maxMs`.
     const backoff = new Backoff({ initialMs: 1000, maxMs: 30_000 }, random);
     while (!shutdown.signal.aborted) {
       const retryInMs = backoff.nextMs();

@@ -7,7 +7,6 @@ import type { Runtime } from "@bulrush/runtime";
 import type { SyncClient } from "@bulrush/sync-client";
 import { isStaticUid } from "./cni-result.ts";
 
-/** The backoff between attempts to write a pod's addresses stops growing at `maxMs`. */
 const RETRY = { initialMs: 200, maxMs: 10_000 } as const;
 /** How long a pod waits after the API server has refused its write. The permission may be granted later. */
 export const FORBIDDEN_RETRY_MS = 30_000;

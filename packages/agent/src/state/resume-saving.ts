@@ -1,7 +1,6 @@
 import { Backoff, type Clock, sleep } from "@bulrush/base";
 
 const CHECK_INTERVAL_MS = 5000;
-/** The delay between attempts to resume saving stops growing at this value. */
 const MAX_DELAY_MS = 300_000;
 
 interface ResumeOptions {

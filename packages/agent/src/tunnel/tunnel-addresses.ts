@@ -23,7 +23,6 @@ const DEBOUNCE_MS = 1000;
 const RECHECK_MS = 300_000;
 /** Time to wait for the stream before the first reconciliation, which needs only the datastore and not Typha. */
 const STREAM_WAIT_MS = 5000;
-/** The backoff between attempts to reconcile the tunnel addresses stops growing at `maxMs`. */
 const RETRY = { initialMs: 2000, maxMs: 60_000 } as const;
 
 /**

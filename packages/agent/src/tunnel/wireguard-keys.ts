@@ -7,7 +7,6 @@ export interface WireguardKeysOptions extends Runtime {
   readonly publish: (family: 4 | 6, publicKey: string) => Promise<boolean>;
 }
 
-/** The backoff between attempts to publish a key stops growing at `maxMs`. */
 const RETRY = { initialMs: 2000, maxMs: 60_000 } as const;
 
 /**

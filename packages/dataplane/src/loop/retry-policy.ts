@@ -16,7 +16,6 @@ export class RetryPolicy {
   readonly #lastSeenMs = new Map<string, number>();
 
   constructor(random: () => number) {
-    // The backoff between attempts to apply failed changes stops growing at `maxMs`.
     this.#backoff = new Backoff({ initialMs: 100, maxMs: 10_000 }, random);
   }
 

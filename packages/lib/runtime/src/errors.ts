@@ -1,9 +1,11 @@
 import { CodedError } from "@bulrush/base";
 
-/** Every code that this package throws. The README has the same list. */
-export const SERVICE_ERROR_CODES = ["SERVICE_LOG_FILE", "SERVICE_TLS"] as const;
-/** A stable error identifier. Callers should match on the code, not on the message. */
-export type ServiceErrorCode = (typeof SERVICE_ERROR_CODES)[number];
+/** Identifies an error of this package. Match on the code, because messages can change. Codes are never reused. */
+export type ServiceErrorCode =
+  /** A log file cannot be opened. */
+  | "SERVICE_LOG_FILE"
+  /** A key, certificate or CA file is unreadable or invalid, or the key does not match the certificate. */
+  | "SERVICE_TLS";
 
 /** A failure to open a log file or to load TLS certificates. */
 export class ServiceError extends CodedError<ServiceErrorCode> {

@@ -1,19 +1,15 @@
 import { CodedError } from "@bulrush/base";
 
-/** The error codes of this package. A code's meaning never changes. */
-export const SELECTOR_ERROR_CODES = [
+/** Identifies a selector error. Match on the code, because messages can change. Codes are never reused. */
+export type SelectorErrorCode =
   /** The selector has a syntax error. */
-  "SELECTOR_SYNTAX",
+  | "SELECTOR_SYNTAX"
   /** The selector exceeds the length limit. */
-  "SELECTOR_TOO_LONG",
+  | "SELECTOR_TOO_LONG"
   /** The selector exceeds the nesting limit. */
-  "SELECTOR_TOO_DEEP",
+  | "SELECTOR_TOO_DEEP"
   /** A programmatically supplied label name or value cannot be represented in selector syntax. */
-  "SELECTOR_UNWRITABLE",
-] as const;
-
-/** A stable selector error code. Callers should match on the code instead of the message. */
-export type SelectorErrorCode = (typeof SELECTOR_ERROR_CODES)[number];
+  | "SELECTOR_UNWRITABLE";
 
 /** Thrown when a selector cannot be parsed or constructed. */
 export class SelectorError extends CodedError {

@@ -54,7 +54,6 @@ export class ServiceServers implements ServerSource {
 
   constructor(options: ServiceServersOptions) {
     this.#options = options;
-    // The backoff between attempts to discover the servers stops growing at `maxMs`.
     this.#backoff = new Backoff({ initialMs: 1000, maxMs: 30_000 }, options.random);
   }
 

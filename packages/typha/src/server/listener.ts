@@ -73,7 +73,6 @@ export class SyncListener {
     this.#options = options;
     this.#limiter = new HandshakeLimiter(options.clock);
     this.#replicas = new ReplicaConnections(options.clock);
-    // The backoff between attempts to listen stops growing at `maxMs`.
     this.#backoff = new Backoff({ initialMs: 100, maxMs: 5000 }, options.random);
   }
 

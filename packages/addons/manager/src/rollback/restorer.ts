@@ -15,7 +15,6 @@ import type { TaskHealth } from "../leader/task-health.ts";
 import { writeRevertEvent } from "./revert-event.ts";
 
 const TICK_MS = 250;
-/** The backoff between attempts to finish a sweep stops growing at `maxMs`. */
 const RETRY = { initialMs: 1000, maxMs: 60_000 };
 /** Time for one sweep of the expired changes, after which it is aborted and retried. */
 const TIMEOUT_MS = 600_000;

@@ -11,7 +11,6 @@ export function statusDirectory(prefix: string): string {
 
 /** Interval between resyncs of the status file directory. */
 const RESYNC_INTERVAL_MS = 10_000;
-/** The backoff between attempts to write the status files stops growing at `maxMs`. */
 const RETRY = { initialMs: 50, maxMs: 5000 } as const;
 
 /** Returns the name of an endpoint's status file, such as "k8s default%2Fpod1 eth0". */

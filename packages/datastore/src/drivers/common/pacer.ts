@@ -14,7 +14,6 @@ export class Pacer {
   /** @param random Returns a random number in [0, 1) for jitter. */
   constructor(clock: Clock, random: () => number) {
     this.#clock = clock;
-    // The backoff between attempts after a failure stops growing at `maxMs`.
     this.#backoff = new Backoff({ initialMs: 1000, maxMs: 10_000, jitter: 1 }, random);
   }
 

@@ -33,7 +33,6 @@ export async function acquireLock(directory: string, { clock, timeoutMs }: LockO
   const path = join(directory, LOCK_NAME);
   const owner = currentOwner(randomBytes(8).toString("hex"));
   const candidate = join(directory, `${LOCK_CANDIDATE_PREFIX}${owner.token}.tmp`);
-  // The backoff between attempts to take the lock stops growing at `maxMs`.
   const backoff = new Backoff({ initialMs: 5, maxMs: 200 }, Math.random);
   const deadlineMs = clock.monotonicMs() + timeoutMs;
   let wasAbandoned = false;
