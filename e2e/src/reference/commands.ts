@@ -16,9 +16,11 @@ const SHARED_OPTIONS = [
   { title: "Admin API", command: "status", names: ["admin", "token-file"] },
   { title: "TLS", command: "status", names: ["ca-file", "cert-file", "key-file", "cn", "uri-san"] },
   { title: "Installation", command: "status", names: ["bulrush-namespace"] },
-  { title: "Agent", command: "drift", names: ["socket", "node"] },
+  { title: "Agent socket", command: "drift", names: ["socket"] },
+  { title: "Node", command: "drift", names: ["node"] },
   { title: "Manifest", command: "convert", names: ["file"] },
-  { title: "Repository", command: "validate", names: ["file", "exclude"] },
+  { title: "Repository", command: "validate", names: ["file"] },
+  { title: "File exclusion", command: "validate", names: ["exclude"] },
   { title: "Kustomize", command: "validate", names: ["kustomize"] },
   { title: "Flow record", command: "flows", names: ["since", "until", "flows", "min-coverage"] },
 ];
