@@ -4,67 +4,80 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { BenchRow } from "@bulrush/testkit/bench";
 import { REPOSITORY } from "../../harness/paths.ts";
-import { comparisonTable } from "./comparison.ts";
 import { performanceBlocks, performanceFiles } from "./files.ts";
+import { lossesTable, missedTargetsTable } from "./losses.ts";
 import { fillBlocks } from "./markdown.ts";
 import { calicoTable } from "./readme.ts";
-import { formatQuantity, parseResults, readResults, rowsOf } from "./results.ts";
-import { missedTargetsTable } from "./summary.ts";
-import { pairTable, pivotTable } from "./tables.ts";
+import { formatQuantity, parseResults, readResults, type Results, rowsOf } from "./results.ts";
 import { totalsOf } from "./totals.ts";
 
-test("the tables and plots match the stored results", async () => {
-  for (const [path, text] of await performanceFiles())
+test("the tables match the stored results", () => {
+  for (const [path, text] of performanceFiles())
     assert.ok(
       readFileSync(join(REPOSITORY, path), "utf8") === text,
       `${path} is out of date; run "npm run generate:performance"`,
     );
 });
 
-/** Asserts that the detailed tables show every figure of the stored results, after `spoil` has changed each row. */
-function assertAllPublished(spoil: (row: BenchRow) => Partial<BenchRow>, benches: readonly string[]): void {
-  // Each figure is replaced by a unique marker without a unit, which no rounding changes.
+/** Asserts that a block shows every stored result of the benchmarks, after `spoil` has put a marker into each row. */
+function assertAllPublished(
+  block: string,
+  benches: readonly string[],
+  spoil: (marker: number) => Partial<BenchRow>,
+): void {
+  // Each marker is a unique number without a unit, which no rounding changes.
   const markers = new Map<number, string>();
   const blocks = performanceBlocks((bench) => {
     const results = readResults(bench);
     if (!benches.includes(bench)) return results;
     for (const row of rowsOf(results)) {
-      const original = JSON.stringify(row);
-      Object.assign(row, spoil(row));
-      // The markers rise, so the value is above Calico's.
-      for (const field of ["reference", "floor", "value"] as const) {
-        if (row[field] === undefined) continue;
-        const marker = 7_000_000 + markers.size;
-        markers.set(marker, `The ${field} of ${original} is not published`);
-        Object.assign(row, { [field]: marker, unit: "" });
-      }
+      const marker = 7_000_000 + markers.size;
+      markers.set(marker, `${JSON.stringify(row)} is not published`);
+      Object.assign(row, { unit: "" }, spoil(marker));
     }
     return results;
   });
-  const details = Object.entries(blocks).filter(([name]) => !["ordinary", "busy", "requests", "missed"].includes(name));
-  const page = details.map(([, text]) => text).join("\n");
-  for (const [marker, message] of markers) assert.ok(page.includes(`| ${marker.toLocaleString("en-US")} `), message);
+  for (const [marker, message] of markers) assert.ok(blocks[block]?.includes(marker.toLocaleString("en-US")), message);
 }
 
 test("publishes any measurement that misses its target", () => {
-  assertAllPublished(() => ({ valueLimit: 0 }), ["processes", "scale", "pressure", "flows", "manager"]);
+  assertAllPublished("missed", ["processes", "scale", "pressure"], (value) => ({ value, valueLimit: 0 }));
 });
 
 test("publishes any measurement that loses to Calico", () => {
-  assertAllPublished(() => ({ reference: 0, limit: Infinity, valueLimit: Infinity }), ["processes"]);
+  assertAllPublished("losses", ["processes"], (value) => ({ value, reference: 1, ratio: value }));
 });
 
+/** Returns the results of one run that printed the rows. */
+function resultsOf(bench: string, rows: readonly object[]): Results {
+  const lines = [{ case: {}, metric: "machine" }, ...rows].map((row) => JSON.stringify({ bench, ...row }));
+  return parseResults(bench, lines.join("\n"));
+}
+
 test("lists a missed target with its conditions, and no target that was met", () => {
-  const rows = [
-    { case: {}, metric: "machine" },
+  const results = resultsOf("scale", [
     { case: { size: "full", node: "wide" }, metric: "agent RSS", unit: "MB", value: 400, limit: 380 },
     { case: { size: "full", node: "typical" }, metric: "agent RSS", unit: "MB", value: 190, limit: 200 },
-    { case: { size: "tenth" }, metric: "typha CPU", unit: "ms", value: 30, ratio: 3, limit: 2 },
-  ];
-  const results = parseResults("scale", rows.map((row) => JSON.stringify({ bench: "scale", ...row })).join("\n"));
-  assert.deepEqual(missedTargetsTable([results]).split("\n").slice(2), [
-    "| Typha CPU | [Scale](#scale), 500 nodes | ratio 3 | ratio 2 |",
-    "| Agent RSS | [Scale](#scale), 5,000 nodes, wide | 400 MB | 380 MB |",
+    { case: { size: "tenth" }, metric: "typha CPU", unit: "ms", value: 30, floor: 10, ratio: 3, limit: 2 },
+  ]);
+  assert.deepEqual(missedTargetsTable(results)?.split("\n").slice(2), [
+    "| Typha CPU | 500 nodes | 30 ms | 2 × the baseline's 10 ms |",
+    "| Agent RSS | 5,000 nodes, wide | 400 MB | 380 MB |",
+  ]);
+});
+
+test("shows a metric that loses in one cluster for all clusters, and marks only the losses", () => {
+  const results = resultsOf("processes", [
+    { case: { size: "small" }, metric: "agent RSS", value: 30, floor: 7, reference: 10, ratio: 3 },
+    { case: { size: "large" }, metric: "agent RSS", value: 30, reference: 60, ratio: 0.5 },
+    { case: { size: "large" }, metric: "agent CPU", value: 5, reference: 5, ratio: 1 },
+    { case: { size: "large" }, metric: "disconnects", unit: "", value: 2, reference: 0 },
+  ]);
+  assert.deepEqual(lossesTable(results).split("\n"), [
+    "| Measurement | 5 nodes | 250 nodes |",
+    "|---|--:|--:|",
+    "| Agent RSS | **3** | 0.5 |",
+    "| Disconnects |  | **2 against 0** |",
   ]);
 });
 
@@ -78,21 +91,18 @@ test("the README's table marks the lower result, whichever project has it", () =
 });
 
 test("marks a target as missed only if the ratio, or else the value, exceeds it", () => {
-  const row = (fields: object): BenchRow => ({ bench: "", case: {}, metric: "m", value: 120, unit: "MiB", ...fields });
   const beside = { reference: 60, ratio: 2 };
   for (const [fields, target] of [
-    [{ limit: 120 }, "120 MiB"],
-    [{ limit: 0 }, "0 MiB (**missed**)"],
-    [{ ...beside, limit: 2 }, "ratio 2"],
-    [{ ...beside, limit: 1.8 }, "ratio 1.8 (**missed**)"],
-    [{ ...beside, valueLimit: 105 }, "105 MiB (**missed**)"],
-  ] as const)
-    assert.ok(pairTable(["A", "B"], [row(fields)]).endsWith(`| ${target} |`), target);
-  const rows = [row({ case: { node: "A" }, limit: 100 }), row({ case: { node: "B" }, limit: 200 })];
-  assert.equal(
-    pivotTable("", rows, (each) => String(each.case["node"])).split("\n")[2],
-    "| M | 120 MiB (**missed**) | 120 MiB | A: 100 MiB; B: 200 MiB |",
-  );
+    [{ limit: 120 }, undefined],
+    [{ limit: 0 }, "0 MiB"],
+    [{ ...beside, limit: 2 }, undefined],
+    [{ ...beside, limit: 1.8 }, "1.8 × Calico's 60 MiB"],
+    [{ ...beside, valueLimit: 105 }, "105 MiB"],
+  ] as const) {
+    const row = { case: { size: "small" }, metric: "m", value: 120, unit: "MiB", ...fields };
+    const line = missedTargetsTable(resultsOf("processes", [row]))?.split("\n")[2];
+    assert.equal(line, target && `| M | 5 nodes | 120 MiB | ${target} |`);
+  }
 });
 
 test("totals count every process of an install, interpolate between measured sizes and never extrapolate", () => {
@@ -124,7 +134,7 @@ test("totals count every process of an install, interpolate between measured siz
   );
 });
 
-test("shows the earlier release beside Calico, and keeps the tenant mix out of the totals", () => {
+test("keeps the tenant mix out of the totals", () => {
   const cluster = (mix: string, value: number): object[] =>
     ["agent", "typha", "manager"].flatMap((role) =>
       ["CPU", "RSS", "private memory"].map((name) => ({
@@ -132,22 +142,10 @@ test("shows the earlier release beside Calico, and keeps the tenant mix out of t
         metric: `${role} ${name}, default install`,
         unit: "",
         value,
-        floor: 2 * value,
         reference: 3 * value,
       })),
     );
-  const rows = [{ case: { earlier: "1.2.3" }, metric: "machine" }, ...cluster("tenant", 10), ...cluster("uniform", 1)];
-  const results = parseResults(
-    "processes",
-    rows.map((row) => JSON.stringify({ bench: "processes", ...row })).join("\n"),
-  );
-  assert.deepEqual(comparisonTable(results, "default install").split("\n").slice(0, 5), [
-    "With 250 nodes and the tenant mix:",
-    "",
-    "| Measurement | Bulrush | Bulrush 1.2.3 | Calico |",
-    "|---|--:|--:|--:|",
-    "| Typha CPU | 10 | 20 | 30 |",
-  ]);
+  const results = resultsOf("processes", [...cluster("tenant", 10), ...cluster("uniform", 1)]);
   assert.deepEqual(
     totalsOf(results).map(({ privateMebibytes }) => privateMebibytes),
     [250 + 3 + 1, 3 * (250 + 3)],
@@ -186,7 +184,7 @@ test("joins runs in any order, and keeps only the last run of a cluster", () => 
 
 test("formats quantities with three significant digits", () => {
   assert.equal(formatQuantity(1_594_000, "B"), "1.59 MB");
-  assert.equal(formatQuantity(8134, "B", 480), "8,134 B");
+  assert.equal(formatQuantity(8134, "MiB"), "8,134 MiB");
   assert.equal(formatQuantity(0.7912, "ms"), "0.791 ms");
 });
 

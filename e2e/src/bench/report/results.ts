@@ -4,9 +4,9 @@ import type { BenchRow } from "@bulrush/testkit/bench";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { type SizeName, SIZES } from "../processes/workload.ts";
 
-export const RESULTS_DIRECTORY = "docs/performance";
+const RESULTS_DIRECTORY = "docs/performance";
 
-/** The runs of the `processes`, `scale`, `flows`, `manager` or `pressure` benchmark. */
+/** The runs of the `processes`, `scale` or `pressure` benchmark. */
 export interface Results {
   /** The row that describes the runs. It lists all their dates, versions, commits and kernels. */
   readonly machine: BenchRow;
@@ -34,7 +34,7 @@ function mergeMachines(first: BenchRow, all: readonly BenchRow[]): BenchRow {
 }
 
 /**
- * Parses the output of one or more runs of a benchmark, in any order. The last run of a size, mix, database and case
+ * Parses the output of one or more runs of a benchmark, in any order. The last run of a size, mix and case
  * replaces the earlier ones. Ignores other lines, such as those that npm prints.
  */
 export function parseResults(bench: string, text: string): Results {
@@ -43,7 +43,7 @@ export function parseResults(bench: string, text: string): Results {
   let run: BenchRow | undefined;
   for (const line of text.split("\n").filter((each) => each.startsWith("{"))) {
     const row = JSON.parse(line) as BenchRow;
-    const key = `${row.case["size"]}/${row.case["mix"]}/${row.case["database"]}/${row.case["name"]}`;
+    const key = `${row.case["size"]}/${row.case["mix"]}/${row.case["name"]}`;
     const cluster = clusters.get(key);
     if (row.metric === "machine") run = row;
     else if (run?.bench !== bench) throw invalid;
@@ -72,12 +72,12 @@ export function formatNumber(value: number): string {
   return value.toLocaleString("en-US", value >= 1000 ? { maximumFractionDigits: 0 } : { maximumSignificantDigits: 3 });
 }
 
-/** Formats a value with its unit. It uses the largest multiple of the unit that `scale` reaches. */
-export function formatQuantity(value: number, unit: string, scale: number = value): string {
+/** Formats a value with its unit. It uses the largest multiple of the unit that it reaches. */
+export function formatQuantity(value: number, unit: string): string {
   const multiples = { B: ["B", "kB", "MB", "GB"], ms: ["ms", "s"] }[unit] ?? [unit];
   const power = Math.max(
     0,
-    multiples.findLastIndex((_, i) => scale >= 1000 ** i),
+    multiples.findLastIndex((_, i) => value >= 1000 ** i),
   );
   return `${formatNumber(value / 1000 ** power)} ${multiples[power]}`.trimEnd().replace(" %", "%");
 }

@@ -1,9 +1,8 @@
-/** The tables at the top of docs/performance.md: the few results that an operator uses, and the missed targets. */
+/** The tables at the top of docs/performance.md: the few results that an operator uses. */
 import type { BenchRow } from "@bulrush/testkit/bench";
 import { countsOf, type SizeName, SIZES } from "../processes/workload.ts";
 import { NOT_MEASURED, table } from "./markdown.ts";
 import { formatNumber, formatQuantity, type Results, rowsOf } from "./results.ts";
-import { DATABASE_NAMES, labelOf, missesTarget, targetOf } from "./tables.ts";
 
 /** A line of a summary: its label for readers, and the metric that it shows. */
 type Line = readonly [label: string, metric: string];
@@ -73,40 +72,4 @@ export function requestTable(results: Results): string {
     ["Time until a new Typha replica has served 300 clients", "time to serve 300 clients"],
   ];
   return summaryTable(rowsOf(results), lines, (row) => `With ${row.case["quota"]}`);
-}
-
-/** A link to each benchmark's section of the page. */
-const SECTIONS: Readonly<Record<string, string>> = {
-  processes: "[Comparison with Calico](#whole-process-comparison-with-calico)",
-  scale: "[Scale](#scale)",
-  pressure: "[CPU pressure](#cpu-pressure)",
-  flows: "[Flow record](#flow-record)",
-  manager: "[Manager](#manager)",
-};
-
-/** Names the benchmark of a row, and whatever tells the row from the others with the same metric. */
-function conditionsOf({ bench, case: parameters }: BenchRow): string {
-  const { size, mix, node, quota, name, database } = parameters;
-  const hasSeveralSizes = bench !== "pressure" && bench !== "flows";
-  const conditions = [
-    SECTIONS[bench],
-    hasSeveralSizes ? `${formatNumber(SIZES[size as SizeName].nodes)} nodes` : undefined,
-    mix === "tenant" ? "tenant mix" : undefined,
-    node,
-    quota === undefined ? undefined : `${name} at ${quota}`,
-    database === undefined ? undefined : DATABASE_NAMES[database],
-  ];
-  return conditions.filter((condition) => condition !== undefined).join(", ");
-}
-
-export function missedTargetsTable(benches: readonly Results[]): string {
-  const missed = benches.flatMap(rowsOf).filter(missesTarget);
-  const lines = missed.map((row) => {
-    const { value, unit, ratio, valueLimit } = row;
-    const hasRatioTarget = ratio !== undefined && valueLimit === undefined;
-    const result = hasRatioTarget ? `ratio ${formatNumber(ratio)}` : formatQuantity(value, unit);
-    return [labelOf(row), conditionsOf(row), result, targetOf(row)];
-  });
-  if (lines.length === 0) return "The generated tables have no missed target.";
-  return table(["Measurement", "Conditions", "Result", "Target"], lines, 2);
 }

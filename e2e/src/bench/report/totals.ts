@@ -1,5 +1,4 @@
 /** The cost of a whole default install, computed from the per-process figures of `processes`. */
-import { must } from "@bulrush/base";
 import { processCounts } from "../processes/install-shape.ts";
 import { countsOf, SIZES } from "../processes/workload.ts";
 import { NOT_MEASURED, table } from "./markdown.ts";
@@ -67,12 +66,6 @@ export function totalsOf({ sizes }: Results): Total[] {
   });
 }
 
-function cpuRatioCell(pair: readonly Total[]): string {
-  const bulrush = must(pair[0], "Bulrush's total");
-  const calico = must(pair[1], "Calico's total");
-  return formatNumber(bulrush.millicores / calico.millicores);
-}
-
 function memoryCell({ mebibytes, privateMebibytes }: Total): string {
   const resident = `${formatNumber(mebibytes / 1024)} GiB`;
   return privateMebibytes === undefined ? resident : `${resident} (${formatNumber(privateMebibytes / 1024)} private)`;
@@ -86,11 +79,10 @@ export function totalsTable(results: Results): string {
         pair.slice(0, 1).map(({ nodes, isMeasured }) => `${formatNumber(nodes)}${isMeasured ? "" : " (interpolated)"}`),
         pair.slice(0, 1).map(({ pods }) => formatNumber(pods)),
         pair.map(({ millicores }) => `${formatNumber(millicores / 1000)} cores`),
-        cpuRatioCell(pair),
         pair.map(memoryCell),
       ].flat(),
     )
     .toArray();
-  const header = ["Nodes", "Pods", "Bulrush CPU", "Calico CPU", "Ratio", "Bulrush RSS", "Calico RSS"];
+  const header = ["Nodes", "Pods", "Bulrush CPU", "Calico CPU", "Bulrush RSS", "Calico RSS"];
   return lines.length === 0 ? NOT_MEASURED : table(header, lines);
 }
