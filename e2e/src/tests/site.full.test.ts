@@ -116,7 +116,7 @@ describe("the documentation site", { skip: skipWithoutBrowser() }, () => {
     });
 
   test("a diagram is redrawn in other colors in dark mode", async () => {
-    await open("DESIGN.html");
+    await open(pathOf("docs/design/architecture.md"));
     await page.waitForSelector(".diagram svg");
     const color = "getComputedStyle(document.querySelector('.diagram svg')).fill";
     const light = await page.evaluate(color);
