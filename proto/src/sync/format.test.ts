@@ -105,5 +105,5 @@ test("message numbers are unique", () => {
 });
 
 test("the README's error table matches the code", () => {
-  assert.deepEqual(readmeTable("Errors"), Object.entries(PROTO_ERROR_CODES));
+  assert.deepEqual(readmeTable("Decoding errors"), Object.entries(PROTO_ERROR_CODES));
 });
