@@ -32,7 +32,7 @@ export interface DataplaneStageOptions extends Pick<Runtime, "clock" | "logger" 
   readonly onPrepared: (dataplane: LiveDataplane) => void;
 }
 
-/** What the dataplane must know about the earlier stages, besides the graph's messages. */
+/** The state of the source and the graph that the dataplane needs, besides the graph's messages. */
 interface Upstream {
   isStale(): boolean;
   replacedByStaged(): ReadonlySet<string>;

@@ -58,7 +58,7 @@ export interface BalancerOptions extends Runtime {
 /** The syncer type to reserve a connection slot for. "" means any type; undefined reserves nothing. */
 export type Reserve = string | undefined;
 
-/** What the parts of a balancer share. */
+/** The state and services that `LimitTracker` and `Shedder` share. */
 export interface BalancerContext extends Omit<BalancerOptions, "settings"> {
   /** Returns the current settings. */
   readonly settings: () => BalancerSettings;

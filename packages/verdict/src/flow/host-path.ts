@@ -128,6 +128,7 @@ function traversalsOf(state: DataplaneState, hop: Hop, { source, destination }: 
   const hasUntracked = hop.translates ? !isToSelf : to === "network";
   const untracked = hasUntracked ? (["untracked"] as const) : [];
   const loopback = loopbackEndpoint(state, node);
+  // Before DNAT, a packet to one of the host's own node ports is routed through the loopback interface.
   const toOwnPort: Traversal[] =
     hop.translates && isToSelf ? [{ match: loopback, direction: "egress", stages: ["untracked"] }] : [];
   if (to === "network") return [...toOwnPort, { match, direction: "egress", stages: [...untracked, "normal"] }];
