@@ -11,7 +11,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 rules:
   - apiGroups: [bulrush.io]
     resources: [deadlines]
@@ -27,7 +27,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 rules:
   - apiGroups: [""]
     resources: [pods/status]
@@ -44,7 +44,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
   annotations:
     argocd.argoproj.io/sync-options: PruneLast=true
 rules:
@@ -70,7 +70,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 rules:
   - apiGroups: [bulrush.io]
     resources: [deadlines]
@@ -106,7 +106,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
@@ -122,7 +122,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 rules:
   - apiGroups: [""]
     resources: [nodes]
@@ -138,7 +138,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -158,7 +158,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -178,7 +178,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -198,7 +198,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -246,7 +246,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -330,7 +330,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -420,7 +420,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -591,7 +591,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -636,7 +636,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -675,7 +675,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -714,7 +714,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -753,7 +753,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1032,7 +1032,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1113,7 +1113,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1248,7 +1248,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1287,7 +1287,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1335,7 +1335,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1383,7 +1383,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1422,7 +1422,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1461,7 +1461,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1500,7 +1500,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1539,7 +1539,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1578,7 +1578,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1656,7 +1656,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1791,7 +1791,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1830,7 +1830,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1965,7 +1965,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -2124,7 +2124,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -2259,7 +2259,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -2298,7 +2298,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
   annotations:
     argocd.argoproj.io/sync-options: PruneLast=true
 spec:
@@ -2336,7 +2336,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -2370,7 +2370,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -2453,7 +2453,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -2486,7 +2486,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -2599,7 +2599,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -2670,7 +2670,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -2699,7 +2699,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -2764,7 +2764,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -2796,7 +2796,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -2861,7 +2861,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -2892,7 +2892,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-deadlines
   validationActions: [Deny]
@@ -2907,7 +2907,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-early-addresses
   validationActions: [Deny]
@@ -2922,7 +2922,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-bgpconfigurations
   validationActions: [Deny]
@@ -2937,7 +2937,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-bgpfilters
   validationActions: [Deny]
@@ -2952,7 +2952,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-bgppeers
   validationActions: [Deny]
@@ -2967,7 +2967,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-blockaffinities
   validationActions: [Deny]
@@ -2982,7 +2982,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-caliconodestatuses
   validationActions: [Deny]
@@ -2997,7 +2997,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-clusterinformations
   validationActions: [Deny]
@@ -3012,7 +3012,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-clusternetworkpolicies
   validationActions: [Deny]
@@ -3027,7 +3027,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-felixconfigurations
   validationActions: [Deny]
@@ -3042,7 +3042,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-globalnetworkpolicies
   validationActions: [Deny]
@@ -3057,7 +3057,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-globalnetworksets
   validationActions: [Deny]
@@ -3072,7 +3072,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-hostendpoints
   validationActions: [Deny]
@@ -3087,7 +3087,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-ipamblocks
   validationActions: [Deny]
@@ -3102,7 +3102,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-ipamconfigs
   validationActions: [Deny]
@@ -3117,7 +3117,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-ipamconfigurations
   validationActions: [Deny]
@@ -3132,7 +3132,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-ipamhandles
   validationActions: [Deny]
@@ -3147,7 +3147,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-ippools
   validationActions: [Deny]
@@ -3162,7 +3162,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-ipreservations
   validationActions: [Deny]
@@ -3177,7 +3177,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-kubecontrollersconfigurations
   validationActions: [Deny]
@@ -3192,7 +3192,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-networkpolicies
   validationActions: [Deny]
@@ -3207,7 +3207,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-networksets
   validationActions: [Deny]
@@ -3222,7 +3222,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-stagedglobalnetworkpolicies
   validationActions: [Deny]
@@ -3237,7 +3237,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-stagedkubernetesnetworkpolicies
   validationActions: [Deny]
@@ -3252,7 +3252,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-stagednetworkpolicies
   validationActions: [Deny]
@@ -3267,7 +3267,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-fields-tiers
   validationActions: [Deny]
@@ -3282,7 +3282,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
   annotations:
     argocd.argoproj.io/sync-options: PruneLast=true
 spec:
@@ -3299,7 +3299,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-host-ports
   validationActions: [Deny]
@@ -3314,7 +3314,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-manager
   validationActions: [Deny]
@@ -3329,7 +3329,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-mirror-pods
   validationActions: [Deny]
@@ -3344,7 +3344,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-own-ipam
   validationActions: [Deny]
@@ -3359,7 +3359,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-own-node
   validationActions: [Deny]
@@ -3374,7 +3374,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-performance-hints
   validationActions: [Deny]
@@ -3389,7 +3389,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-pod-addresses
   validationActions: [Deny]
@@ -3404,7 +3404,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-status-events
   validationActions: [Deny]
@@ -3419,7 +3419,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-tiers
   validationActions: [Deny]
@@ -3434,7 +3434,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-typha-scale
   validationActions: [Deny]

@@ -11,7 +11,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: calico-typha
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   # Typha removes a replica that no node can run, which would renew a budget of maxUnavailable after each eviction.
   minAvailable: 1
@@ -28,7 +28,7 @@ metadata:
     app.kubernetes.io/component: calico-typha
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     bulrush.io/startup-taint: enabled
     k8s-app: calico-typha
   name: bulrush-typha
@@ -42,7 +42,7 @@ metadata:
     app.kubernetes.io/component: bulrush-viewer
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-viewer
   name: bulrush-viewer
   namespace: kube-system
@@ -59,7 +59,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: calico-typha
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 data:
   connectionsPerNode: "0"
   dropIntervalSeconds: "1"
@@ -74,7 +74,7 @@ metadata:
     app.kubernetes.io/component: calico-typha
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: calico-typha
   name: bulrush-typha
 rules:
@@ -192,7 +192,7 @@ metadata:
     app.kubernetes.io/component: bulrush-viewer
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-viewer
   name: bulrush-viewer
 rules:
@@ -208,7 +208,7 @@ metadata:
     app.kubernetes.io/component: calico-typha
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: calico-typha
   name: bulrush-typha
 roleRef:
@@ -228,7 +228,7 @@ metadata:
     app.kubernetes.io/component: bulrush-viewer
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-viewer
   name: bulrush-viewer
 roleRef:
@@ -248,7 +248,7 @@ metadata:
     app.kubernetes.io/component: calico-typha
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: calico-typha
   name: bulrush-typha
   namespace: kube-system
@@ -270,7 +270,7 @@ metadata:
     app.kubernetes.io/component: calico-typha
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: calico-typha
   name: bulrush-typha
   namespace: kube-system
@@ -295,7 +295,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: calico-typha
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   selector:
     k8s-app: calico-typha
@@ -320,7 +320,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: calico-typha
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
   annotations:
     bulrush.io/replicas-omitted: "true"
 spec:
@@ -380,7 +380,7 @@ spec:
               k8s-app: calico-typha
       containers:
         - name: calico-typha
-          image: "bulrush-typha:0.3.0"
+          image: "bulrush-typha:0.4.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -526,7 +526,7 @@ metadata:
     app.kubernetes.io/component: bulrush-agent
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-agent
   name: bulrush-agent
   namespace: kube-system
@@ -539,7 +539,7 @@ metadata:
     app.kubernetes.io/component: bulrush-agent
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-agent
   name: bulrush-agent
   namespace: kube-system
@@ -556,7 +556,7 @@ metadata:
     app.kubernetes.io/component: bulrush-agent
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-agent
   name: bulrush-agent
   namespace: kube-system
@@ -580,7 +580,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-agent
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   revisionHistoryLimit: 2
   selector:
@@ -621,7 +621,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: bulrush-agent
-          image: "bulrush-agent:0.3.0"
+          image: "bulrush-agent:0.4.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -775,7 +775,7 @@ metadata:
     app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-manager
   name: bulrush-manager
   namespace: kube-system
@@ -788,7 +788,7 @@ metadata:
     app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-manager
   name: bulrush-manager
 rules:
@@ -833,7 +833,7 @@ metadata:
     app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-manager
   name: bulrush-manager
 roleRef:
@@ -853,7 +853,7 @@ metadata:
     app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-manager
   name: bulrush-manager
   namespace: kube-system
@@ -883,7 +883,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-manager
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 rules:
   - apiGroups: [""]
     resources: [services/proxy]
@@ -898,7 +898,7 @@ metadata:
     app.kubernetes.io/component: bulrush-manager
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-manager
   name: bulrush-manager
   namespace: kube-system
@@ -923,7 +923,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-manager
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   selector:
     k8s-app: bulrush-manager
@@ -942,7 +942,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-record-anchor
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   replicas: 1
   revisionHistoryLimit: 2
@@ -1005,7 +1005,7 @@ spec:
         operator: Exists
       containers:
         - name: bulrush-record-anchor
-          image: "bulrush-typha:0.3.0"
+          image: "bulrush-typha:0.4.0"
           command: [sleep, infinity]
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
@@ -1034,7 +1034,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-manager
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
   annotations:
     bulrush.io/storage: node
 spec:
@@ -1105,7 +1105,7 @@ spec:
       # The kubelet creates a host path for root. If a chown fails, the manager reports that it cannot write there.
       initContainers:
         - name: own-state
-          image: "bulrush-typha:0.3.0"
+          image: "bulrush-typha:0.4.0"
           command: [sh, -c, "chown -hR 10001:10001 /var/lib/bulrush-manager || true"]
           envFrom:
           - configMapRef:
@@ -1132,7 +1132,7 @@ spec:
             - {name: state, mountPath: /var/lib/bulrush-manager}
       containers:
         - name: bulrush-manager
-          image: "bulrush-typha:0.3.0"
+          image: "bulrush-typha:0.4.0"
           command: [bulrush-manager]
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
@@ -1283,7 +1283,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-users
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [crd.projectcalico.org, projectcalico.org]
@@ -1302,7 +1302,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-users
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 rules:
   - apiGroups: [crd.projectcalico.org, projectcalico.org]
     resources: [networkpolicies, stagednetworkpolicies, stagedkubernetesnetworkpolicies]

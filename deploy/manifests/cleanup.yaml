@@ -8,7 +8,7 @@ metadata:
     app.kubernetes.io/component: bulrush-cleanup
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-cleanup
   name: bulrush-cleanup
   namespace: kube-system
@@ -21,7 +21,7 @@ metadata:
     app.kubernetes.io/component: bulrush-node-cleanup
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-node-cleanup
   name: bulrush-node-cleanup
   namespace: kube-system
@@ -37,7 +37,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-cleanup
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 data:
   daemonset.yaml: |
     apiVersion: apps/v1
@@ -91,7 +91,7 @@ data:
           initContainers:
             - name: cleanup
               command: [bulrush-agent, cleanup]
-              image: "bulrush-agent:0.3.0"
+              image: "bulrush-agent:0.4.0"
               imagePullPolicy: IfNotPresent
               terminationMessagePolicy: FallbackToLogsOnError
               securityContext:
@@ -150,7 +150,7 @@ data:
                 - {name: cni-bin, mountPath: "/host/opt"}
                 - {name: tmp, mountPath: /tmp}
             - name: delete-flow-record
-              image: "bulrush-agent:0.3.0"
+              image: "bulrush-agent:0.4.0"
               command: [sh, -c, "node -e 'fetch(`http://localhost:9086`)' 2>/dev/null || find /flow-record -mindepth 1 -delete"]
               envFrom:
               - configMapRef:
@@ -179,7 +179,7 @@ data:
           containers:
             - name: done
               command: [sleep, infinity]
-              image: "bulrush-agent:0.3.0"
+              image: "bulrush-agent:0.4.0"
               imagePullPolicy: IfNotPresent
               terminationMessagePolicy: FallbackToLogsOnError
               securityContext:
@@ -227,7 +227,7 @@ metadata:
     app.kubernetes.io/component: bulrush-cleanup
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-cleanup
   name: bulrush-cleanup
 rules:
@@ -260,7 +260,7 @@ metadata:
     app.kubernetes.io/component: bulrush-cleanup
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-cleanup
   name: bulrush-cleanup
 roleRef:
@@ -280,7 +280,7 @@ metadata:
     app.kubernetes.io/component: bulrush-cleanup
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-cleanup
   name: bulrush-cleanup
   namespace: kube-system
@@ -310,7 +310,7 @@ metadata:
     app.kubernetes.io/component: bulrush-cleanup
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-cleanup
   name: bulrush-cleanup
   namespace: kube-system
@@ -334,7 +334,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-cleanup
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   backoffLimit: 0
   # Ends the Job even if its pod never starts, as after an install with a wrong image.
@@ -389,7 +389,7 @@ spec:
           operator: Exists
       containers:
         - name: bulrushctl
-          image: "bulrush-typha:0.3.0"
+          image: "bulrush-typha:0.4.0"
           command: [bulrushctl]
           args: ["cleanup-nodes","-f","/etc/bulrush/daemonset.yaml","--owner-job","bulrush-cleanup","--timeout","180","--free-nodes"]
           imagePullPolicy: IfNotPresent
@@ -430,7 +430,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -466,7 +466,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   policyName: bulrush-cleanup
   validationActions: [Deny]

@@ -8,7 +8,7 @@ metadata:
     app.kubernetes.io/component: bulrush-initialize
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-initialize
   name: bulrush-initialize
   namespace: kube-system
@@ -21,7 +21,7 @@ metadata:
     app.kubernetes.io/component: bulrush-initialize
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-initialize
   name: bulrush-initialize
 rules:
@@ -122,7 +122,7 @@ metadata:
     app.kubernetes.io/component: bulrush-initialize
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-initialize
   name: bulrush-initialize
 roleRef:
@@ -142,7 +142,7 @@ metadata:
     app.kubernetes.io/component: bulrush-initialize
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-initialize
   name: bulrush-initialize
   namespace: kube-system
@@ -164,7 +164,7 @@ metadata:
     app.kubernetes.io/component: bulrush-initialize
     app.kubernetes.io/instance: bulrush
     app.kubernetes.io/name: bulrush
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     k8s-app: bulrush-initialize
   name: bulrush-initialize
   namespace: kube-system
@@ -188,7 +188,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-initialize
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   backoffLimit: 3
   activeDeadlineSeconds: 900
@@ -242,7 +242,7 @@ spec:
           operator: Exists
       containers:
         - name: bulrushctl
-          image: "bulrush-typha:0.3.0"
+          image: "bulrush-typha:0.4.0"
           command: [bulrushctl]
           args: ["initialize","--preflight","--install-crds","--namespace=kube-system","--generate=manager-certificate"]
           imagePullPolicy: IfNotPresent

@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
   annotations:
     argocd.argoproj.io/sync-options: PruneLast=true
 roleRef:
@@ -32,7 +32,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -52,7 +52,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: calico-typha
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
   annotations:
     argocd.argoproj.io/sync-options: PruneLast=true
 webhooks:
@@ -117,7 +117,7 @@ metadata:
     app.kubernetes.io/name: bulrush
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: calico-typha
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 webhooks:
   - name: validate.bulrush.io
     admissionReviewVersions: [v1]
