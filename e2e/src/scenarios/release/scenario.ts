@@ -4,9 +4,10 @@
  *
  * It then installs the earlier release (see build.ts), which needs the Git history, and follows the upgrade guide there
  * and back. Typha or the agents are held back until policy changes have taken effect in the mixed state. Throughout, no
- * allowed connection may lose a SYN and no denied one may open. The flow record and a tuned upper bound must survive.
+ * allowed connection may lose a SYN and no denied one may open. The flow record and a tuned upper bound must survive,
+ * and no node may stay tainted or gated. The upgrade runs beside the bridge plugin, and on Bulrush's own network.
  *
- * `--quick` builds only for amd64, and holds back only Typha.
+ * `--quick` builds only for amd64, uses only the bridge, and holds back only Typha.
  */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -16,7 +17,7 @@ import { execa } from "execa";
 import { REPOSITORY } from "../../harness/paths.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { followGuide } from "../../harness/real-cluster/guide.ts";
-import { addNodes, skipWithoutRoot } from "../../harness/real-cluster/install.ts";
+import { addNodes, type Network, skipWithoutRoot } from "../../harness/real-cluster/install.ts";
 import { installClusterTools } from "../../harness/real-cluster/tools.ts";
 import { withCluster } from "../../harness/real-cluster/with-cluster.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "../scenario.ts";
@@ -35,11 +36,29 @@ import { tuneLimit } from "./operator-state.ts";
 import { relayRegistry, withRegistry } from "./registry.ts";
 import { installRelease, upgradeAndRollBack } from "./upgrade.ts";
 
+/** Runs `action` on a new cluster of two nodes, which has installed `release` from the registry. */
+function withInstalled(
+  release: Release,
+  network: Network,
+  action: (cluster: Cluster) => Promise<unknown>,
+): Promise<void> {
+  return withCluster(
+    async (cluster) => {
+      await addNodes(cluster, network, 2);
+      await relayRegistry(cluster);
+      await installRelease(cluster, network, release);
+      await action(cluster);
+    },
+    { preload: false },
+  );
+}
+
 async function checkRelease(
-  { quick, network = "bulrush" }: ScenarioOptions,
+  { quick, network: selected = quick ? "bridge" : undefined }: ScenarioOptions,
   scratch: string,
 ): Promise<ScenarioFigures> {
-  assert(network !== "bgp", "The bgp scenario tests an upgrade in BGP mode");
+  assert(selected !== "bgp", "The bgp scenario tests an upgrade in BGP mode");
+  const networks: Network[] = selected === undefined ? ["bridge", "bulrush"] : [selected];
   const architectures: Architecture[] = quick ? ["amd64"] : ["amd64", "arm64"];
   const earlier = await pushEarlierRelease();
   const { privateKey, publicKey } = await generateKeys(join(scratch, "cosign"));
@@ -56,22 +75,15 @@ async function checkRelease(
   await checkCli(current, scratch);
   await checkDownloadGuides(current, publicKey, scratch);
 
-  const withInstalled = (installed: Release, action: (cluster: Cluster) => Promise<unknown>): Promise<void> =>
-    withCluster(
-      async (cluster) => {
-        await addNodes(cluster, network, 2);
-        await relayRegistry(cluster);
-        await installRelease(cluster, network, installed);
-        await action(cluster);
-      },
-      { preload: false },
-    );
-  await withInstalled(current, (cluster) => followGuide(cluster, "verify"));
-  await withInstalled(earlier, async (cluster) => {
-    await tuneLimit(cluster);
-    for (const held of quick ? (["typha"] as const) : COMPONENTS)
-      figures[`${held}Held.connections`] = await upgradeAndRollBack(cluster, earlier, current, held);
-  });
+  await withInstalled(current, selected ?? "bulrush", (cluster) => followGuide(cluster, "verify"));
+  for (const network of networks)
+    await withInstalled(earlier, network, async (cluster) => {
+      await tuneLimit(cluster);
+      for (const held of quick ? (["typha"] as const) : COMPONENTS) {
+        const connections = await upgradeAndRollBack(cluster, network, earlier, current, held);
+        figures[`${network}.${held}Held.connections`] = connections;
+      }
+    });
   return figures;
 }
 

@@ -14,6 +14,7 @@ import { addDefaultStorage } from "../../harness/real-cluster/storage.ts";
 import { deployWorkloads } from "../../harness/real-cluster/workloads.ts";
 import { type Component, COMPONENTS, type Release } from "./build.ts";
 import { expectChangesToApply } from "./changes.ts";
+import { expectNodeGuards } from "./node-guards.ts";
 import { copyVolume, expectHistory, expectTunedLimit, fillRecord } from "./operator-state.ts";
 import { RELEASE_REGISTRY } from "./registry.ts";
 
@@ -120,6 +121,7 @@ async function replace(
  */
 export async function upgradeAndRollBack(
   cluster: Cluster,
+  network: Network,
   earlier: Release,
   current: Release,
   held: Component,
@@ -130,12 +132,14 @@ export async function upgradeAndRollBack(
   const upgrade = await replace(cluster, { from: earlier, to: current, held }, () =>
     followGuide(cluster, "upgrade", { variables, flags: `--plain-http ${HELM_TIMEOUT}` }),
   );
+  await expectNodeGuards(cluster, network, "current");
   await expectHistory(cluster, history);
   await expectTunedLimit(cluster);
   await followGuide(cluster, "history");
   const rollback = await replace(cluster, { from: current, to: earlier, held }, () =>
     followGuide(cluster, "roll-back", { variables, flags: HELM_TIMEOUT }),
   );
+  await expectNodeGuards(cluster, network, "earlier");
   // The earlier manager must read both the database that the current one has written and the backup.
   await expectHistory(cluster, history);
   await copyVolume(cluster, "restore");
