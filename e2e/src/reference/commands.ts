@@ -1,5 +1,5 @@
 import { must } from "@bulrush/base";
-import { COMMANDS, KUBECONFIG_OPTIONS, optionsOf } from "@bulrush/ctl/testing";
+import { COMMANDS, DATASTORE_HELP, KUBECONFIG_OPTIONS, optionsOf } from "@bulrush/ctl/testing";
 import { code, fence, type Page, prose, table } from "./page.ts";
 
 type Entry = (typeof COMMANDS)[number];
@@ -58,16 +58,18 @@ async function section(entry: Entry, allGroups: readonly OptionGroup[]): Promise
   // Options are compared by identity, because one name, such as --node, has different meanings in different commands.
   const groups = allGroups.filter((group) => group.options.every((option) => options.includes(option)));
   const shared = new Set([...KUBECONFIG_OPTIONS, ...groups.flatMap((group) => group.options)]);
+  const links = groups.map(linkTo);
+  if (command.description.includes(DATASTORE_HELP)) links.unshift("[Datastore](#datastore)");
   return [
     `## ${menuOf(entry)}${entry.name}`,
     fence(
       "text",
       command.usage.map((line) => `bulrushctl ${menuOf(entry)}${line}`),
     ),
-    ...command.description.map(prose),
+    ...command.description.filter((paragraph) => paragraph !== DATASTORE_HELP).map(prose),
     command.sample === undefined ? "" : fence("yaml", command.sample),
     optionTable(options.filter((option) => !shared.has(option))),
-    groups.length === 0 ? "" : `Shared options: ${groups.map(linkTo).join(", ")}.`,
+    links.length === 0 ? "" : `Shared options: ${links.join(", ")}.`,
     fence(
       "sh",
       command.examples.flatMap((example) => [`# ${example.description}`, example.command]),
@@ -90,6 +92,8 @@ export async function commandsPage(): Promise<Page> {
     "Unless a command states otherwise, the exit code is 0 on success, 1 for invalid or missing input, and 2 for an invalid command line.",
     "## Shared options",
     "Each command links to the groups that it accepts.",
+    "### Datastore",
+    prose(DATASTORE_HELP),
     ...groups.flatMap(({ title, options }) => [`### ${title} options`, optionTable(options)]),
     ...(await Promise.all(COMMANDS.map((entry) => section(entry, groups)))).flat(),
   ];

@@ -1,20 +1,25 @@
 import { CodedError, type CodedErrorOptions } from "@bulrush/base";
 
-/** Describes each {@link ProtoError} code. Codes are never reused with another meaning. */
-export const PROTO_ERROR_CODES = {
-  PROTO_TRUNCATED: "The frame ends in the middle of a value",
-  PROTO_TOO_BIG: "The frame size, decompressed size, nesting depth or a list length exceeds its limit",
-  PROTO_MALFORMED: "The body is not valid in the protocol's subset of MessagePack",
-  PROTO_UNKNOWN_CODEC: "The first byte of the frame is not a known codec",
-  PROTO_BAD_COMPRESSION: "The compressed body is corrupt or has no checksum",
-  PROTO_UNKNOWN_TYPE: "The message number is unknown",
-  PROTO_WRONG_DIRECTION: "A client sent a server message, or a server sent a client message",
-  PROTO_BAD_FIELD: "A field is missing, of the wrong type or out of bounds; `data.field` names it",
-  PROTO_UNSUPPORTED_VERSION: "A hello or welcome has another protocol version, and its fields cannot be read",
-} as const;
-
-/** A stable error code. Match on codes rather than on message text. */
-export type ProtoErrorCode = keyof typeof PROTO_ERROR_CODES;
+/** A stable error code. Match on codes rather than on message text. A code is never reused with another meaning. */
+export type ProtoErrorCode =
+  /** The frame ends in the middle of a value. */
+  | "PROTO_TRUNCATED"
+  /** The frame size, decompressed size, nesting depth or a list length exceeds its limit. */
+  | "PROTO_TOO_BIG"
+  /** The body is not valid in the protocol's subset of MessagePack. */
+  | "PROTO_MALFORMED"
+  /** The first byte of the frame is not a known codec. */
+  | "PROTO_UNKNOWN_CODEC"
+  /** The compressed body is corrupt or has no checksum. */
+  | "PROTO_BAD_COMPRESSION"
+  /** The message number is unknown. */
+  | "PROTO_UNKNOWN_TYPE"
+  /** A client sent a server message, or a server sent a client message. */
+  | "PROTO_WRONG_DIRECTION"
+  /** A field is missing, of the wrong type or out of bounds; `data.field` names it. */
+  | "PROTO_BAD_FIELD"
+  /** A hello or welcome has another protocol version, and its fields cannot be read. */
+  | "PROTO_UNSUPPORTED_VERSION";
 
 /** A sync message is invalid. If it came from a peer, close that connection; other connections are unaffected. */
 export class ProtoError extends CodedError {

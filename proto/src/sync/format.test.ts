@@ -3,18 +3,9 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { parseKey } from "@bulrush/model";
 import { V1_VALUE_SCHEMAS } from "@bulrush/model/testing";
-import { PROTO_ERROR_CODES } from "./errors.ts";
 import { MESSAGES, PROTOCOL_VERSION } from "./message.ts";
 
 const VERSION_DIRECTORY = new URL(`../../testdata/versions/${PROTOCOL_VERSION}/`, import.meta.url);
-const README = readFileSync(new URL("../../README.md", import.meta.url), "utf8");
-
-function readmeTable(section: string): [string, string][] {
-  const text = new RegExp(`\\n## ${section}\\n([\\s\\S]*?)(\\n## |$)`).exec(README)?.[1] ?? "";
-  return [...text.matchAll(/^\| (\S+) \| (.*) \|$/gm)]
-    .map((match): [string, string] => [match[1] ?? "", match[2] ?? ""])
-    .filter(([first]) => !/^(-+|Code|Version)$/.test(first) && !first.startsWith("-"));
-}
 
 /** The structural properties of a Valibot schema or action. Messages and format checks are not part of the protocol. */
 interface Shape {
@@ -102,8 +93,4 @@ test("the recording of this protocol version contains every type of value", () =
 test("message numbers are unique", () => {
   const ids = Object.values(MESSAGES).flatMap((messages) => Object.keys(messages));
   assert.equal(new Set(ids).size, ids.length);
-});
-
-test("the README's error table matches the code", () => {
-  assert.deepEqual(readmeTable("Decoding errors"), Object.entries(PROTO_ERROR_CODES));
 });

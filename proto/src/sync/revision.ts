@@ -14,7 +14,7 @@ export interface DecodedPosition extends Omit<KindPosition, "revision" | "digest
 }
 
 const DECIMAL = new RegExp(`^(?:0|[1-9]\\d{0,${MAX_REVISION_DIGITS - 1}})$`);
-/** The largest number in a position's numeric fields. Release 0.2.0 counts a larger revision as 0. */
+/** The largest number in a position's numeric fields. They have 0 in place of a larger one. */
 const MAX_SHORT = 999_999_999_999_999n;
 
 /** Returns whether an object's or a list's resourceVersion can be compared with others. */

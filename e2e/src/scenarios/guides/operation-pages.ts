@@ -118,7 +118,7 @@ export async function scaleTypha(reader: Reader): Promise<void> {
   assert.match(await reader.followGuide("fleet-status"), /^Typhas: +2 of 2 ready/m);
 }
 
-/** Uninstalls without the cleanup, and then cleans each node. The `real-cluster` scenario checks a normal uninstall. */
+/** Uninstalls without the cleanup, cleans each node, and deletes the CRDs. The `real-cluster` scenario checks a normal uninstall. */
 export async function uninstall(reader: Reader): Promise<void> {
   assert.equal((await reader.followGuide("list-nodes")).match(/ Ready /g)?.length, 2);
   await reader.followGuide("save-values");
@@ -128,6 +128,11 @@ export async function uninstall(reader: Reader): Promise<void> {
     assert.match(await reader.followGuide("clean-node", { node: name }), /Cleaned 1 of 1 nodes/);
     assert.doesNotMatch(await sandbox.shell("nft list tables"), /calico/);
   }
+  const listCrds = (): Promise<string> => reader.cluster.kubectl("get", "crds", "--output=name");
+  const ours = /projectcalico\.org|\/clusternetworkpolicies/;
+  assert.match(await listCrds(), ours);
+  await reader.followGuide("delete-remains");
+  assert.doesNotMatch(await listCrds(), ours);
 }
 
 const REMOVE_RELEASE = "helm uninstall bulrush --namespace kube-system --wait --ignore-not-found";
