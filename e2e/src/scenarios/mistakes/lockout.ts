@@ -1,15 +1,17 @@
-/** An unconfirmed global deny-all that also blocks Typha's port. */
+/** Policies that cut the nodes off: an unconfirmed deny-all, and a rule without a deadline that blocks the API server. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { must } from "@bulrush/base";
 import { waitFor } from "@bulrush/testkit";
 import { progress } from "@bulrush/testkit/tools/cache";
+import { CONTROL_PLANE } from "../../harness/real-cluster/addresses.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { calico } from "../../harness/resources.ts";
 import { bulrushctl, GLOBAL_POLICY } from "./clients.ts";
 import type { Outage } from "./outage-prober.ts";
 
+const API_SERVER_PORT = 6443;
 const KUBELET_PORT = 10_250;
 const TYPHA_PORT = 5473;
 /** Long enough for the kubelet to restart an agent. */
@@ -29,7 +31,7 @@ const allDirections = (order: number, action: string): object => ({
 
 /** Puts the nodes under policy, with only the API server as a failsafe port. */
 async function protectNodes(cluster: Cluster): Promise<void> {
-  const apiServer = [{ protocol: "TCP", port: 6443 }];
+  const apiServer = [{ protocol: "TCP", port: API_SERVER_PORT }];
   const settings = { failsafeInboundHostPorts: [], failsafeOutboundHostPorts: apiServer };
   const allow = [calico("GlobalNetworkPolicy", "allow-all", allDirections(100, "Allow"))];
   const endpoints = cluster.nodes.map(({ name }) => calico("HostEndpoint", name, { node: name, interfaceName: "*" }));
@@ -85,4 +87,32 @@ export async function revertLockout(cluster: Cluster): Promise<number> {
   await bulrushctl(cluster, "confirm", undefined, 1);
   await bulrushctl(cluster, "status --wait");
   return Math.max(...delays);
+}
+
+/**
+ * Denies the nodes' connections to an API server whose port is not a failsafe port, as on a managed cluster, and deletes
+ * that policy again. Needs the host endpoints that {@link revertLockout} leaves.
+ */
+export async function deleteLockout(cluster: Cluster): Promise<void> {
+  const connect = `timeout 2 bash -c '</dev/tcp/${CONTROL_PLANE[0]}/${API_SERVER_PORT}' && echo open || echo closed`;
+  const expectApiServer = (state: "open" | "closed"): Promise<unknown> => {
+    const check = async (): Promise<void> => {
+      const states = await Promise.all(cluster.nodes.map(({ sandbox }) => sandbox.shell(connect)));
+      assert.deepEqual(new Set(states), new Set([state]));
+    };
+    return waitFor(`the API server's port to be ${state} on every node`, check, CLUSTER_WAIT);
+  };
+  const typha = [{ protocol: "TCP", port: TYPHA_PORT }];
+  const settings = { failsafeInboundHostPorts: typha, failsafeOutboundHostPorts: typha };
+  await cluster.apply(calico("FelixConfiguration", "default", settings));
+  await expectApiServer("open");
+
+  progress("Denying the nodes' connections to the API server, without a deadline");
+  const egress = [{ action: "Deny", protocol: "TCP", destination: { ports: [API_SERVER_PORT] } }];
+  const selector = "!has(projectcalico.org/namespace)";
+  await cluster.apply(calico("GlobalNetworkPolicy", "no-api-server", { order: 1, selector, egress }));
+  await expectApiServer("closed");
+  await cluster.kubectl("delete", `${GLOBAL_POLICY}/no-api-server`);
+  await expectApiServer("open");
+  await bulrushctl(cluster, "status --wait");
 }

@@ -13,7 +13,7 @@ import { isolate } from "../../harness/real-cluster/workloads.ts";
 import { calico } from "../../harness/resources.ts";
 import type { Scenario } from "../scenario.ts";
 import { bulrushctl, describe, GLOBAL_POLICY, kubectl } from "./clients.ts";
-import { revertLockout } from "./lockout.ts";
+import { deleteLockout, revertLockout } from "./lockout.ts";
 
 /** The limit on the time until status appears, and on the time from a deadline until the change has ended. */
 const MAX_DELAY_MS = 2000;
@@ -135,6 +135,7 @@ export async function makeMistakes(cluster: Cluster): Promise<Record<"answers" |
   await confirmChange(cluster);
   const revertMs = await revertLockout(cluster);
   await writeWithoutTypha(cluster);
+  await deleteLockout(cluster);
   return { answers, statusMs, revertMs };
 }
 

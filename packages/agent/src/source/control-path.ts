@@ -234,6 +234,7 @@ export class ControlPath {
     const addresses: ControlAddress[] = [
       ...this.#servers.map((server) => ({
         address: server.address,
+        port: server.port,
         role: server.role,
         acceptsPodRoutes: !server.isOutside && server.node === undefined,
         node: server.node,

@@ -104,7 +104,10 @@ export const POD_NOTICE_KINDS = [
    * that address. Remedy: Correct or delete the object, or the user of the address.
    */
   "AddressRefused",
-  /** A recent recheck kept connections with an uncertain verdict. See docs/how-to/change-policy.md#uncertain-verdicts. */
+  /**
+   * A recent recheck kept connections whose verdict is uncertain, or that the node needs to receive updates. See
+   * docs/how-to/change-policy.md#uncertain-verdicts.
+   */
   "ConnectionsKept",
   /**
    * Domain name rules open nothing for a pod that uses an untrusted resolver, or for a host endpoint. Remedy: Change

@@ -1,4 +1,5 @@
 import type { ConntrackFlow, FlowEntry } from "@bulrush/netlink";
+import type { ControlAddress } from "../../api/control-address.ts";
 import type { FlowEvaluator, Uncertain } from "./flow-evaluator.ts";
 import { isIpvsFlow } from "./ipvs-flow.ts";
 
@@ -36,6 +37,20 @@ export function decideAction(flow: ConntrackFlow, evaluator: FlowEvaluator): Flo
   if ((status & TRANSLATED) !== 0 || isIpvsFlow(flow) || sourcePort > destinationPort) return "block";
   if (evaluator.evaluate({ ...flow, original: reply, reply: original }).verdict === "deny") return "block";
   return protocol === TCP ? { verdict: "uncertain", uncertainty: "it is not known which end opened it" } : "delete";
+}
+
+/**
+ * Returns true for an open TCP connection from this host to one of the agent's servers. If a policy denies those by
+ * mistake, its correction can arrive only over a connection that is still open, such as Typha's to the API server.
+ */
+export function isControlConnection(
+  flow: ConntrackFlow,
+  servers: readonly ControlAddress[],
+  evaluator: FlowEvaluator,
+): boolean {
+  const { original, protocol } = flow;
+  if (protocol !== TCP || !isOpenConnection(flow) || !evaluator.localAddresses.has(original.source)) return false;
+  return servers.some(({ address, port }) => address === original.destination && port === original.destinationPort);
 }
 
 /** Returns true for a TCP connection or an SCTP association. */

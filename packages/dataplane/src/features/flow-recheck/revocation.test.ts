@@ -91,6 +91,31 @@ describe("revocation", () => {
     assert.deepEqual(notices(), []);
   });
 
+  it("keeps and reports only the host's denied connections to the port of one of the agent's servers", async () => {
+    const [node, server, neighbor] = ["192.168.7.1", "192.168.7.20", "192.168.7.21"];
+    const open = (from: string, to: string, port: number): ConntrackFlow => {
+      const { original, reply } = flow(from, to);
+      const tuples = { original: { ...original, destinationPort: port }, reply: { ...reply, sourcePort: port } };
+      // IPS_SEEN_REPLY and IPS_ASSURED.
+      return flow(from, to, 40_000, { ...tuples, status: 6 });
+    };
+    host.routes.addAddress(2, `${node}/24`);
+    dataplane.setInputs?.({
+      controlAddresses: [
+        { address: server, port: 443, role: "the API server", acceptsPodRoutes: false, mayBeService: false },
+        { address: neighbor, role: "a gateway", acceptsPodRoutes: false, mayBeService: false },
+      ],
+    });
+    const watch = open(node, server, 443);
+    const others = [open(node, server, 4430), open(node, neighbor, 443), open(server, node, 443), open(A, server, 443)];
+    host.flows.tracked = [watch, ...others];
+    await change(hostEndpoint("uplink", { name: "eth0" }), profile("open", [], []));
+    assert.deepEqual(passingFlows(host), [watch]);
+    assert.match(host.status?.notices?.[0]?.message ?? "", /192.168.7.1 to 192.168.7.20, protocol 6, port 443/);
+    await host.advance(60_000);
+    assert.deepEqual(passingFlows(host), [watch]);
+  });
+
   const route = (): void =>
     host.routes.putRoute({
       destination: "0.0.0.0/0",

@@ -10,7 +10,7 @@ const MAX_EXAMPLES = 5;
 /** How long `status` and `wait` mention an uncertain connection. The agent does not learn when it closes. */
 const NOTICE_MS = 600_000;
 
-/** Counts, logs and reports the connections that a recheck kept because their verdict is uncertain. */
+/** Counts, logs and reports the connections that a recheck kept although policy may deny them. */
 export class UncertainFlows {
   readonly #host: Host;
   #warnedAtMs = -Infinity;
