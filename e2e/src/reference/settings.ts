@@ -42,8 +42,8 @@ function agentSections(entries: readonly Entry[]): string[] {
 }
 
 export function settingsPage(program: string, prefix: string, settings: SettingsTable): Page {
-  const { used = [], ignored = [] } = Object.groupBy(Object.entries(settings), ([, { noEffect }]) =>
-    noEffect === undefined ? "used" : "ignored",
+  const { used = [], ignored = [] } = Object.groupBy(Object.entries(settings), ([, { noEffect, supported }]) =>
+    noEffect !== undefined && supported === undefined ? "ignored" : "used",
   );
   const isAgent = prefix === "FELIX_";
   const sources = isAgent

@@ -14,6 +14,17 @@ async function isolateWeb(reader: Reader): Promise<void> {
   await reader.shell("kubectl apply -f policy.yaml; bulrushctl wait -f policy.yaml");
 }
 
+/** Needs a cluster without Bulrush, whose network ignores policies. */
+export async function checkBeforeInstall(reader: Reader): Promise<void> {
+  const { cluster } = reader;
+  await cluster.apply(pod("open", "node-1"), pod("closed", "node-2"), isolate("closed"));
+  await cluster.wait("condition=Ready", "pod/open", "pod/closed");
+  const output = await reader.followGuide("check-before-install");
+  assert.match(output, /^\S+ +default\/open +all traffic/m);
+  assert.doesNotMatch(output, /^(?!default\/closed)\S+ +default\/closed /m);
+  await cluster.kubectl("delete", "--now", "pod/open", "pod/closed", "networkpolicy/closed");
+}
+
 export async function viewFlows(reader: Reader): Promise<void> {
   await isolateWeb(reader);
   const denied = /lab\/intern.*shop\/web.* deny /;

@@ -13,6 +13,7 @@ import type { Scenario } from "../scenario.ts";
 import { backupAndRestore } from "./backup-and-restore.ts";
 import { addExampleZone, createExamplePods } from "./fixture.ts";
 import {
+  checkBeforeInstall,
   checkTheFleet,
   viewFlows,
   installWithoutHelm,
@@ -73,6 +74,7 @@ export const guides: Scenario = {
     await withCluster(async (cluster) => {
       await addExampleZone(cluster);
       await addNodes(cluster, "ptp", 2);
+      await checkBeforeInstall(new Reader(cluster, "check-before-install"));
       await followGuide(cluster, "install", { flags: "--set agent.flowLogs=true" });
       await createExamplePods(cluster);
       await cluster.waitForDns();

@@ -36,7 +36,7 @@ const MAIN: Groups = {
     },
     {
       name: "preflight",
-      summary: "Check whether a cluster or node is ready to migrate from Calico",
+      summary: "Check a cluster or node before an install or a migration",
       load: async () => (await import("../preflight/preflight.ts")).preflight,
     },
   ],
