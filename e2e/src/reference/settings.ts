@@ -6,7 +6,7 @@ type Entry = readonly [name: string, setting: Setting];
 
 /** The heading and the introduction of the agent's settings, by the effect of a change. */
 const RELOAD_GROUPS: Readonly<Record<ReloadClass | "startup", readonly [heading: string, introduction: string]>> = {
-  startup: ["Read at startup", "These settings come only from the environment or the settings file."],
+  startup: ["Read at startup", "These settings have no FelixConfiguration field."],
   process: ["Applied in place", "A change in a FelixConfiguration applies without a restart."],
   dataplane: [
     "Applied by the dataplane",
