@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import type { KV } from "@bulrush/proto";
-import { decodeSnapshot } from "../testing/decode-snapshot.ts";
+import { decodeSections, decodeSnapshot } from "../testing/decode-snapshot.ts";
 import { assembleSnapshot } from "./scope-snapshot.ts";
 
 const kvOf = (name: string | number, value: unknown = { name }): KV => ({
@@ -76,4 +76,13 @@ test("sends at most twice the distinct KVs, however the long lists overlap", () 
     assert.deepEqual(byPath(kvs), byPath(peers));
     assert.ok(kvs.length <= 2 * peers.length, `${kvs.length} KVs`);
   }
+});
+
+test("omits no KV from snapshots that are assembled in turns from the same lists", () => {
+  const peers = listOf("peer", 200);
+  const lists = Array.from({ length: 17 }, (_, i) => peers.slice(10 * i, 10 * i + 40));
+  const paused = assembleSnapshot(lists);
+  const first = paused.next().value ?? assert.fail("The snapshot is empty");
+  assert.deepEqual(byPath(decodeSnapshot(lists)), byPath(peers));
+  assert.deepEqual(byPath(decodeSections([first, ...paused])), byPath(peers));
 });

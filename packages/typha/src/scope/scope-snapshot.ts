@@ -19,27 +19,38 @@ const MAX_JOINED_KVS = 16;
 const JOINED_BYTES = 384 * 1024;
 
 /** The frames of some KVs of a snapshot. */
-interface SnapshotSection {
+export interface SnapshotSection {
   readonly frames: readonly Buffer[];
   readonly kvCount: number;
   /** True if the frames existed before. */
   readonly isReused: boolean;
 }
 
+/**
+ * Names the last snapshot that included a KV. In a cluster of thousands of nodes, a set of each snapshot's KVs would cost
+ * more than the rest of its assembly. If snapshots interleave, they can only repeat a KV, and never omit one.
+ */
+interface Mark {
+  snapshot: number;
+}
+
 const packedKVOf = memoizeByIdentity(packKV);
+const markOf = memoizeByIdentity<KV, Mark>(() => ({ snapshot: 0 }));
+const marksOf = memoizeByIdentity((list: readonly KV[]): readonly Mark[] => list.map((kv) => markOf(kv)));
+let lastSnapshot = 0;
 
 /**
  * Returns the sections of a snapshot. Each takes a bounded time, so the caller can pause between them. The order of
  * `parts` is not kept, because a client acts only on a whole snapshot.
  */
 export function* assembleSnapshot(parts: readonly StreamPart[]): Generator<SnapshotSection, undefined> {
-  const included = new Set<KV>();
+  lastSnapshot++;
+  const snapshot = lastSnapshot;
   let joined: PackedKV[] = [];
   let joinedBytes = 0;
   for (const part of parts) {
     const list = "path" in part ? [part] : part;
-    const newKVs = list.filter((kv) => !included.has(kv));
-    for (const kv of newKVs) included.add(kv);
+    const newKVs = include(list, snapshot);
     // Hundreds of selectors can match the same peers. Only a list that is half new is worth the KVs that it repeats.
     if (list.length > MAX_JOINED_KVS && 2 * newKVs.length >= list.length) {
       yield* sharedSections(list);
@@ -60,6 +71,14 @@ export function* assembleSnapshot(parts: readonly StreamPart[]): Generator<Snaps
     joinedBytes = 0;
   }
   if (joined.length > 0) yield joinedSection(joined);
+}
+
+/** Marks a list's KVs as included in a snapshot, and returns those that were not yet. */
+function include(list: readonly KV[], snapshot: number): KV[] {
+  const marks = marksOf(list);
+  const newKVs = list.filter((_, index) => marks[index]?.snapshot !== snapshot);
+  for (const mark of marks) mark.snapshot = snapshot;
+  return newKVs;
 }
 
 function* sharedSections(part: StreamPart): Generator<SnapshotSection, undefined> {

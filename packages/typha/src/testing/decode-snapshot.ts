@@ -1,11 +1,16 @@
 import assert from "node:assert/strict";
 import type { StreamPart } from "@bulrush/calc";
 import { decodeServerMessage, type KV } from "@bulrush/proto";
-import { assembleSnapshot } from "../scope/scope-snapshot.ts";
+import { assembleSnapshot, type SnapshotSection } from "../scope/scope-snapshot.ts";
 
 /** Assembles a scoped snapshot, and returns the KVs that a client decodes from it. */
 export function decodeSnapshot(parts: readonly StreamPart[]): KV[] {
-  return [...assembleSnapshot(parts)].flatMap(({ frames, kvCount }) => {
+  return decodeSections([...assembleSnapshot(parts)]);
+}
+
+/** Returns the KVs that a client decodes from the sections of a snapshot. */
+export function decodeSections(sections: readonly SnapshotSection[]): KV[] {
+  return sections.flatMap(({ frames, kvCount }) => {
     const messages = frames.map((frame) => decodeServerMessage(withoutHeader(frame)));
     const kvs = messages.flatMap((message) => (message.type === "snapshot" ? message.kvs : []));
     assert.equal(kvs.length, kvCount);
