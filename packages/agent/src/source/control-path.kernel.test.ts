@@ -45,7 +45,8 @@ function start(t: TestContext, directory = tempDirectory()) {
       "Typha",
       hosts.map((host) => ({ host, port: PORT })),
     );
-  return { path, clock, source, summary, attach, register, directory };
+  const ports = () => published.filter(({ port }) => port !== undefined).map(({ address, port }) => [address, port]);
+  return { path, clock, source, summary, ports, attach, register, directory };
 }
 
 kernelTests(import.meta.filename, () => {
@@ -128,6 +129,14 @@ kernelTests(import.meta.filename, () => {
     assert.deepEqual([summary(), deviceTo(HOSTS[1])], [[`${HOSTS[1]} host`, `${GATEWAY} host`], "vxlan.calico"]);
     await path.onServers("Typha", [{ host: "2001:DB8:0::2", port: PORT, nodeName: "elm" }]);
     await waitFor("the replica's node is named", () => summary()[0] === "2001:db8::2 elm");
+  });
+
+  it("publishes the port of a server, and not that of a DNS resolver or a gateway", async (t) => {
+    const { path, register, attach, ports } = start(t);
+    await register("198.51.100.7");
+    await path.onServers("a DNS resolver", [{ host: "198.51.100.53", port: 53 }]);
+    assert.equal(attach().length, 3);
+    assert.deepEqual(ports(), [["198.51.100.7", PORT]]);
   });
 
   it("remembers a Service, its backend and the gateway across a restart, and ignores a damaged file", async (t) => {

@@ -234,7 +234,7 @@ export class ControlPath {
     const addresses: ControlAddress[] = [
       ...this.#servers.map((server) => ({
         address: server.address,
-        port: server.port,
+        port: server.role === RESOLVER ? undefined : server.port,
         role: server.role,
         acceptsPodRoutes: !server.isOutside && server.node === undefined,
         node: server.node,

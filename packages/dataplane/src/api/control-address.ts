@@ -2,8 +2,8 @@
 export interface ControlAddress {
   /** Canonical address, without a prefix length. */
   readonly address: string;
-  /** The server's port. A gateway has none. */
-  readonly port?: number;
+  /** The port on which the server delivers updates. A DNS resolver and a gateway have none. */
+  readonly port?: number | undefined;
   /** A description of the address's owner for notices, such as "a gateway". */
   readonly role: string;
   /** Whether the route of a block or workload may cover the address, because the server may be a pod. */

@@ -27,8 +27,9 @@ export interface SnapshotSection {
 }
 
 /**
- * Names the last snapshot that included a KV. In a cluster of thousands of nodes, a set of each snapshot's KVs would cost
- * more than the rest of its assembly. If snapshots interleave, they can only repeat a KV, and never omit one.
+ * The number of the last snapshot that included a KV. Each KV has one mark, which all lists with that KV share, so a
+ * snapshot finds its repeated KVs without a set. With thousands of nodes, a set would cost more than the rest of the
+ * assembly. Snapshots that interleave overwrite each other's marks, so they can repeat a KV, but never omit one.
  */
 interface Mark {
   snapshot: number;

@@ -165,7 +165,7 @@ kernelTests(import.meta.filename, () => {
       });
 
     await t.test("warns about the connections that it could not decide", () =>
-      assert.ok(dataplane.warnings.some((message) => message.includes("verdict is uncertain"))),
+      assert.ok(dataplane.warnings.some((message) => message.includes("Kept connections that policy may deny"))),
     );
 
     await t.test("evaluates a connection from a local link only at that link", async (t) => {

@@ -34,7 +34,7 @@ export class UncertainFlows {
     if (this.#unlogged.flows === 0) return;
     const dueMs = this.#warnedAtMs + WARNING_INTERVAL_MS;
     if (context.nowMs < dueMs) return context.requeueAt(dueMs);
-    context.log("warn", "Kept connections that policy may deny, because their verdict is uncertain", this.#unlogged);
+    context.log("warn", "Kept connections that policy may deny", this.#unlogged);
     this.#warnedAtMs = context.nowMs;
     this.#unlogged = { flows: 0, examples: [] };
   }
