@@ -203,7 +203,7 @@ function registerDataplane(metrics: Metrics, read: () => DataplaneCounters | und
   counter("bulrush_conntrack_scans_total", "Walks of the conntrack table in search of flows to end", "conntrackScans");
   counter(
     "bulrush_agent_uncertain_connections",
-    "Times that revocation or a recheck kept a connection that policy may deny",
+    "Times that revocation or a recheck kept a connection because its verdict was uncertain",
     "uncertainFlows",
   );
   counter(

@@ -145,6 +145,7 @@ kernelTests(import.meta.filename, () => {
     await once(connect(PORT, SERVICE), "connect");
     const expected = [`${SERVICE} host`, `${HOSTS[2]} host`, `${GATEWAY} host`];
     assert.deepEqual(first.attach(), expected);
+    assert.deepEqual(first.ports(), [[SERVICE, PORT]]);
     const file = join(first.directory, "servers.json");
     await waitFor("the file is written", () => existsSync(file) && readFileSync(file, "utf8").includes(GATEWAY));
     const restart = (): string[] => {

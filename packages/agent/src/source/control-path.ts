@@ -234,7 +234,8 @@ export class ControlPath {
     const addresses: ControlAddress[] = [
       ...this.#servers.map((server) => ({
         address: server.address,
-        port: server.role === RESOLVER ? undefined : server.port,
+        // Any pod's flow can reveal a backend, and clients connect to the Service's address.
+        port: server.role === RESOLVER || server.service !== undefined ? undefined : server.port,
         role: server.role,
         acceptsPodRoutes: !server.isOutside && server.node === undefined,
         node: server.node,

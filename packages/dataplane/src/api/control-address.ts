@@ -2,7 +2,7 @@
 export interface ControlAddress {
   /** Canonical address, without a prefix length. */
   readonly address: string;
-  /** The port on which the server delivers updates. A DNS resolver and a gateway have none. */
+  /** The port to which clients connect for updates. A DNS resolver, a gateway and a Service's backend have none. */
   readonly port?: number | undefined;
   /** A description of the address's owner for notices, such as "a gateway". */
   readonly role: string;

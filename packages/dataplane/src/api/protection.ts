@@ -105,8 +105,8 @@ export const POD_NOTICE_KINDS = [
    */
   "AddressRefused",
   /**
-   * A recent recheck kept connections whose verdict is uncertain, or that the node needs to receive updates. See
-   * docs/how-to/change-policy.md#uncertain-verdicts.
+   * Revocation kept connections whose verdict is uncertain, or that the node needs to receive updates. See
+   * docs/how-to/change-policy.md#limits-of-revocation.
    */
   "ConnectionsKept",
   /**

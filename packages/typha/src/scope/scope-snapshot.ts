@@ -37,6 +37,7 @@ interface Mark {
 
 const packedKVOf = memoizeByIdentity(packKV);
 const markOf = memoizeByIdentity<KV, Mark>(() => ({ snapshot: 0 }));
+/** A list must not change once it has been sent. */
 const marksOf = memoizeByIdentity((list: readonly KV[]): readonly Mark[] => list.map((kv) => markOf(kv)));
 let lastSnapshot = 0;
 

@@ -1,5 +1,4 @@
 import type { ConntrackFlow, FlowEntry } from "@bulrush/netlink";
-import type { ControlAddress } from "../../api/control-address.ts";
 import type { FlowEvaluator, Uncertain } from "./flow-evaluator.ts";
 import { isIpvsFlow } from "./ipvs-flow.ts";
 
@@ -39,20 +38,6 @@ export function decideAction(flow: ConntrackFlow, evaluator: FlowEvaluator): Flo
   return protocol === TCP ? { verdict: "uncertain", uncertainty: "it is not known which end opened it" } : "delete";
 }
 
-/**
- * Returns true for an open TCP connection from this host to one of the agent's servers. If a policy denies those by
- * mistake, its correction can arrive only over a connection that is still open, such as Typha's to the API server.
- */
-export function isControlConnection(
-  flow: ConntrackFlow,
-  servers: readonly ControlAddress[],
-  evaluator: FlowEvaluator,
-): boolean {
-  const { original, protocol } = flow;
-  if (protocol !== TCP || !isOpenConnection(flow) || !evaluator.localAddresses.has(original.source)) return false;
-  return servers.some(({ address, port }) => address === original.destination && port === original.destinationPort);
-}
-
 /** Returns true for a TCP connection or an SCTP association. */
 export function isConnection({ protocol }: ConntrackFlow): boolean {
   return protocol === TCP || protocol === SCTP;
@@ -61,6 +46,10 @@ export function isConnection({ protocol }: ConntrackFlow): boolean {
 /** Returns true for an established TCP connection or SCTP association. */
 export function isOpenConnection(flow: ConntrackFlow): boolean {
   return isConnection(flow) && (flow.status & ASSURED) !== 0 && flow.tcp?.isClosed !== true;
+}
+
+export function isOpenTcpConnection(flow: ConntrackFlow): boolean {
+  return flow.protocol === TCP && isOpenConnection(flow);
 }
 
 /** Returns true if another program's flowtable forwards the flow's packets past all rules. */

@@ -91,7 +91,7 @@ describe("revocation", () => {
     assert.deepEqual(notices(), []);
   });
 
-  it("keeps and reports only the host's denied connections to the port of one of the agent's servers", async () => {
+  describe("with a host endpoint that denies the agent's servers", () => {
     const [node, server, neighbor] = ["192.168.7.1", "192.168.7.20", "192.168.7.21"];
     const open = (from: string, to: string, port: number): ConntrackFlow => {
       const { original, reply } = flow(from, to);
@@ -99,21 +99,73 @@ describe("revocation", () => {
       // IPS_SEEN_REPLY and IPS_ASSURED.
       return flow(from, to, 40_000, { ...tuples, status: 6 });
     };
-    host.routes.addAddress(2, `${node}/24`);
-    dataplane.setInputs?.({
-      controlAddresses: [
-        { address: server, port: 443, role: "the API server", acceptsPodRoutes: false, mayBeService: false },
-        { address: neighbor, role: "a gateway", acceptsPodRoutes: false, mayBeService: false },
-      ],
-    });
     const watch = open(node, server, 443);
-    const others = [open(node, server, 4430), open(node, neighbor, 443), open(server, node, 443), open(A, server, 443)];
-    host.flows.tracked = [watch, ...others];
-    await change(hostEndpoint("uplink", { name: "eth0" }), profile("open", [], []));
-    assert.deepEqual(passingFlows(host), [watch]);
-    assert.match(host.status?.notices?.[0]?.message ?? "", /192.168.7.1 to 192.168.7.20, protocol 6, port 443/);
-    await host.advance(60_000);
-    assert.deepEqual(passingFlows(host), [watch]);
+    const notices = () => host.status?.notices?.map(({ message }) => message) ?? [];
+    const useServer = async (address: string) => {
+      dataplane.setInputs?.({
+        controlAddresses: [
+          { address, port: 443, role: "the API server", acceptsPodRoutes: false, mayBeService: false },
+          { address: neighbor, role: "a gateway", acceptsPodRoutes: false, mayBeService: false },
+        ],
+      });
+      await host.advance(1000);
+    };
+    const deny = () => change(hostEndpoint("uplink", { name: "eth0" }), profile("open", [], []));
+
+    beforeEach(async () => {
+      host.routes.addAddress(2, `${node}/24`);
+      host.flows.tracked = [watch];
+      await useServer(server);
+    });
+
+    it("keeps and reports only the host's connections to a server's port", async () => {
+      const others = [
+        open(node, server, 4430),
+        open(node, neighbor, 443),
+        open(server, node, 443),
+        open(A, server, 443),
+      ];
+      host.flows.tracked = [watch, ...others];
+      await deny();
+      assert.deepEqual(passingFlows(host), [watch]);
+      assert.match(notices().join(), /the API server at 192.168.7.20:443/);
+      await host.advance(60_000);
+      assert.deepEqual(passingFlows(host), [watch]);
+    });
+
+    it("keeps a connection to the address from which the server's name has moved", async () => {
+      await useServer("192.168.7.30");
+      await deny();
+      assert.deepEqual(passingFlows(host), [watch]);
+    });
+
+    it("reports the connection until the correction, however long that takes", async () => {
+      await deny();
+      for (let minute = 0; minute < 15; minute++) {
+        await host.advance(60_000);
+        assert.equal(notices().length, 1);
+      }
+      await change({ msg: "HostEndpointRemove", id: "uplink" });
+      assert.deepEqual([passingFlows(host), notices()], [[watch], []]);
+    });
+
+    it("keeps reporting, and backs off, while conntrack cannot be read", async () => {
+      await deny();
+      const before = walks();
+      host.flows.failing = "*";
+      await host.advance(90_000);
+      assert.equal(notices().length, 1);
+      assert.ok(walks() - before < 20);
+    });
+
+    it("stops reporting and walking within a minute after the connection has closed", async () => {
+      await deny();
+      host.flows.tracked = [];
+      await host.advance(60_000);
+      const before = walks();
+      await host.advance(180_000);
+      assert.deepEqual([notices(), walks()], [[], before]);
+    });
   });
 
   const route = (): void =>
