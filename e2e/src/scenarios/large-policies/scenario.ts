@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { must } from "@bulrush/base";
 import { runCli } from "@bulrush/ctl/testing";
 import { familyOf } from "@bulrush/ip";
+import { openConntrack } from "@bulrush/netlink";
 import { withNetworkNamespace } from "@bulrush/netlink/testing";
 import { openNftConnection, Transaction } from "@bulrush/nftables";
 import { waitFor } from "@bulrush/testkit";
@@ -220,11 +221,25 @@ async function enforceBlocklist(
     await traffic.stop();
     for (const { name } of senders) cluster.network.removeHost(name);
   }
+  forgetFlows(fixture);
   await timed("delete", async () => {
     for (const file of files.slice(2)) rmSync(file);
     await fixture.enforced(writeSet(0, [edited]));
   });
   await fixture.probe([watched.listed], [edited.listed]);
+}
+
+/**
+ * Empties the host's conntrack table. The next list may cover a sender of this one. Revocation would then block its flow
+ * for a minute, and the end of that block would count as a write of a restarted agent.
+ */
+function forgetFlows({ cluster }: LargeFixture): void {
+  const conntrack = withNetworkNamespace(must(cluster.network.host(HOST), HOST).namespace.path, openConntrack);
+  try {
+    conntrack.deleteFlowsWhere(() => true);
+  } finally {
+    conntrack.close();
+  }
 }
 
 /** Adds an element to the last shard behind the agent's back, and repeats `meanwhile` until the agent has removed it. */
