@@ -1,4 +1,4 @@
-import type { ExpiringElement, RuleHandle } from "./operation.ts";
+import type { ElementComments, ExpiringElement, RuleHandle } from "./operation.ts";
 import type { BaseChain, KeyField, TableFamily } from "./state.ts";
 import type { Verdict } from "./statement.ts";
 
@@ -69,6 +69,8 @@ export interface SetReadback {
   readonly expiring?: readonly ExpiringElement[];
   /** The elements in the canonical text of {@link SetState}. A range that is not a CIDR appears as "first-last". */
   readonly elements: ReadonlySet<string>;
+  /** Absent if no element that was read has a comment. */
+  readonly comments?: ElementComments;
 }
 
 /** A verdict map read from the kernel. */

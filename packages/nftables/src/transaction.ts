@@ -1,4 +1,4 @@
-import type { MapShape, NftOperation, RuleHandle, SetShape, TableRef } from "./operation.ts";
+import type { ElementComments, MapShape, NftOperation, RuleHandle, SetShape, TableRef } from "./operation.ts";
 import type { BaseChain, RuleState } from "./state.ts";
 import type { Verdict } from "./statement.ts";
 
@@ -81,8 +81,9 @@ export class Transaction {
   }
 
   /** Adds elements to a set. Does nothing if the list is empty. */
-  addElements(table: TableRef, set: SetShape, elements: readonly string[]): this {
-    return elements.length === 0 ? this : this.push({ kind: "add-elements", table, set, elements });
+  addElements(table: TableRef, set: SetShape, elements: readonly string[], comments?: ElementComments): this {
+    if (elements.length === 0) return this;
+    return this.push({ kind: "add-elements", table, set, elements, ...(comments && { comments }) });
   }
 
   /** Removes elements from a set. Does nothing if the list is empty. */

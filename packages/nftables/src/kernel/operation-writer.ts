@@ -16,7 +16,7 @@ import {
 } from "../object/rule-codec.ts";
 import { type NewSet, SET_FLAG, writeSet, writeSetRef } from "../object/set-codec.ts";
 import { writeTable } from "../object/table-codec.ts";
-import type { MapShape, NftOperation, SetShape, TableRef } from "../operation.ts";
+import type { ElementComments, MapShape, NftOperation, SetShape, TableRef } from "../operation.ts";
 import { FAMILY_NUMBER, NFT_MSG } from "../wire/message-type.ts";
 
 /** Number of set elements to encode at a time. Each takes about 300 bytes of heap until it is written. */
@@ -78,7 +78,7 @@ export class OperationWriter {
           writeElementsHeader(writer, table.name, operation.set),
         );
       case "add-elements":
-        return this.#writeSetElements(NFT_MSG.NEWSETELEM, table, operation.set, operation.elements);
+        return this.#writeSetElements(NFT_MSG.NEWSETELEM, table, operation.set, operation.elements, operation.comments);
       case "delete-elements":
         return this.#writeSetElements(NFT_MSG.DELSETELEM, table, operation.set, operation.elements);
       case "add-map-elements": {
@@ -147,11 +147,19 @@ export class OperationWriter {
     });
   }
 
-  #writeSetElements(type: number, table: TableRef, set: SetShape, texts: readonly string[]): void {
-    const words = ipv4Words(set, texts);
+  #writeSetElements(
+    type: number,
+    table: TableRef,
+    set: SetShape,
+    texts: readonly string[],
+    comments?: ElementComments,
+  ): void {
+    const words = comments === undefined ? ipv4Words(set, texts) : undefined;
     if (words === undefined) {
-      for (let next = 0; next < texts.length; next += ENCODE_BATCH)
-        this.#writeElements(type, table, set.name, encodeSetElements(set, texts.slice(next, next + ENCODE_BATCH)));
+      for (let next = 0; next < texts.length; next += ENCODE_BATCH) {
+        const elements = encodeSetElements(set, texts.slice(next, next + ENCODE_BATCH), comments);
+        this.#writeElements(type, table, set.name, elements);
+      }
       return;
     }
     for (let next = 0; next < words.length; )

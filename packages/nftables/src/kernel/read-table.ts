@@ -2,7 +2,7 @@ import { must } from "@bulrush/base";
 import { type MessageReader, type MessageWriter, type NetlinkSocket, writeNfgen } from "@bulrush/netlink";
 import { anonymousSetKey } from "../compile/anonymous-set.ts";
 import { decodeKey, keyFieldsOf, keyShape } from "../element/key-shape.ts";
-import { decodeMapElements, decodeSetElements } from "../element/set-elements.ts";
+import { decodeComments, decodeMapElements, decodeSetElements } from "../element/set-elements.ts";
 import { type Expression, expressionKey, type DecodedExpression } from "../expression/expression.ts";
 import { type KernelElement, readElements, readIPv4Elements, writeElementsHeader } from "../object/element-codec.ts";
 import type { DecodedRule } from "../object/rule-codec.ts";
@@ -303,7 +303,8 @@ function setReadback(set: DecodedSet, elements?: readonly KernelElement[], known
     return { ...header, timeout: true, ...(expiring && { expiring }), elements: new Set() };
   }
   const texts = known ?? decodeSetElements(keyShape(key), interval, must(elements, "the elements of a set"));
-  return { ...header, elements: texts };
+  const comments = decodeComments(keyShape(key), interval ? [] : (elements ?? []));
+  return { ...header, elements: texts, ...(comments.size > 0 && { comments }) };
 }
 
 function mapReadback(set: DecodedSet, elements: ReadonlyMap<string, readonly KernelElement[]>): MapReadback {

@@ -232,9 +232,20 @@ function setReadback(set: FakeSet): SetReadback {
   if (timeout) return { name, key, interval, ...(size === undefined ? {} : { size }), timeout, elements: new Set() };
   const shape = setKeyShape(set.shape);
   const elements = new Set<string>();
-  for (const { range } of set.elements.values())
-    elements.add(interval ? formatInterval(shape, range) : decodeKey(shape, range.first));
-  return { name, key, interval, ...(size === undefined ? {} : { size }), elements };
+  const comments = new Map<string, string>();
+  for (const { comment, range } of set.elements.values()) {
+    const text = interval ? formatInterval(shape, range) : decodeKey(shape, range.first);
+    elements.add(text);
+    if (comment !== undefined && !interval) comments.set(text, comment);
+  }
+  return {
+    name,
+    key,
+    interval,
+    ...(size === undefined ? {} : { size }),
+    elements,
+    ...(comments.size > 0 && { comments }),
+  };
 }
 
 function mapReadback(map: FakeMap): MapReadback {

@@ -32,6 +32,7 @@ export interface FakeSet {
 
 export interface FakeElement {
   readonly range: Interval;
+  readonly comment: string | undefined;
 }
 
 export interface FakeMap {
