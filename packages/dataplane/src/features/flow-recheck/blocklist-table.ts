@@ -9,8 +9,8 @@
  * The kernel sends the reset for a bridged pod straight to its port, without undoing NAT. The client of a Service would
  * ignore it, so the prerouting chain finds that client's packets before they are translated.
  *
- * The table also persists state across restarts: a rule comment stores the expiry time, and a marker chain records that
- * a flow recheck is pending.
+ * The table also persists state across restarts: a rule comment stores the expiry time, element comments describe the
+ * flows, and a marker chain records that a flow recheck is pending.
  */
 import type { Family } from "@bulrush/ip";
 import {
@@ -65,9 +65,13 @@ const PRIORITIES = { prerouting: -105, forward: -5, input: -5, output: -5 } as c
 /** What happens to the packets of one direction of a flow. TCP packets that are `rejected` get a reset. */
 type Treatment = "held" | "rejected";
 
+/** The elements of a set in the kernel, each with its comment. */
+type WrittenSet = Map<string, string | undefined>;
+
 /** The elements and the expiry time of a previous run. */
 interface AdoptedTable {
   readonly elements: ReadonlyMap<string, Treatment>;
+  readonly comments: ReadonlyMap<string, string>;
   /** Unix time in milliseconds. */
   readonly expiresAtMs: number;
 }
@@ -75,16 +79,18 @@ interface AdoptedTable {
 /**
  * The table of one IP family. It writes only the elements that have changed, so no other flow is ever unblocked.
  *
- * Invariants: `#desired` and the kernel's sets differ only in the elements of `#changed`. The sets `#blocked` and `#held`
- * are copies of the kernel's while `#isInPlace` is true.
+ * Invariants: `#desired` and the kernel's sets differ only in the elements of `#changed`. While `#isInPlace` is true,
+ * `#blocked` and `#held` are copies of the kernel's sets, with the comment of each element.
  */
 export class BlocklistTable {
   readonly #family: Family;
   readonly #missingFeatures: MissingFeatures;
   readonly #desired = new Map<string, Treatment>();
+  /** The desired comments in the blocked set. */
+  readonly #comments = new Map<string, string>();
   readonly #changed = new Set<string>();
-  #blocked = new Set<string>();
-  #held = new Set<string>();
+  readonly #blocked: WrittenSet = new Map();
+  readonly #held: WrittenSet = new Map();
   /** True if the table has its sets and base chains. It is then changed in place, unless the kernel rejects that. */
   #isInPlace = false;
   #isDirty = false;
@@ -119,26 +125,32 @@ export class BlocklistTable {
     const { blocked, held } = setsOf(this.#family);
     this.#isRecheckDue ||= table.chains.has(RECHECK_MARKER_CHAIN);
     this.#isInPlace = table.sets.has(blocked.name);
-    this.#blocked = new Set(table.sets.get(blocked.name)?.elements);
-    this.#held = new Set(table.sets.get(held.name)?.elements);
-    for (const element of this.#held.difference(this.#blocked)) this.set(element, undefined);
+    const comments = table.sets.get(blocked.name)?.comments ?? new Map<string, string>();
+    this.#blocked.clear();
+    this.#held.clear();
+    for (const element of table.sets.get(blocked.name)?.elements ?? [])
+      this.#blocked.set(element, comments.get(element));
+    for (const element of table.sets.get(held.name)?.elements ?? []) this.#held.set(element, undefined);
+    for (const element of this.#held.keys()) if (!this.#blocked.has(element)) this.set(element, undefined);
     const elements = new Map<string, Treatment>();
-    for (const element of this.#blocked) elements.set(element, this.#held.has(element) ? "held" : "rejected");
+    for (const element of this.#blocked.keys()) elements.set(element, this.#held.has(element) ? "held" : "rejected");
     const comment = table.chains.get("forward")?.rules[0]?.comment ?? "";
-    return { elements, expiresAtMs: Number(EXPIRY_COMMENT.exec(comment)?.[1] ?? 0) };
+    return { elements, comments, expiresAtMs: Number(EXPIRY_COMMENT.exec(comment)?.[1] ?? 0) };
   }
 
   /** Changes an element as of the next {@link write}. `undefined` removes it. */
-  set(element: string, treatment: Treatment | undefined): void {
+  set(element: string, treatment: Treatment | undefined, comment?: string): void {
     if (treatment === undefined) this.#desired.delete(element);
     else this.#desired.set(element, treatment);
+    if (comment === undefined) this.#comments.delete(element);
+    else this.#comments.set(element, comment);
     this.#changed.add(element);
     this.#isDirty = true;
   }
 
   /** Makes the next {@link write} add every element again, because another process may have removed some. */
   refill(): void {
-    for (const [element, treatment] of this.#desired) this.set(element, treatment);
+    for (const [element, treatment] of this.#desired) this.set(element, treatment, this.#comments.get(element));
   }
 
   /** Writes the changes. `expiresAtMs` is the Unix time at which the last element expires. Throws an NftError. */
@@ -167,12 +179,20 @@ export class BlocklistTable {
     const table = blocklistTable(this.#family);
     const { blocked, held } = setsOf(this.#family);
     const transaction = new Transaction();
-    const update = (shape: SetShape, written: Set<string>, isMember: (element: string) => boolean): void => {
+    const update = (shape: SetShape, written: WrittenSet, isMember: (element: string) => boolean): void => {
       const members = elements.filter(isMember);
-      const removed = elements.filter((element) => !isMember(element) && written.has(element));
-      transaction.deleteElements(table, shape, removed).addElements(table, shape, members);
+      const comments = new Map<string, string>();
+      for (const element of shape === blocked ? members : []) {
+        const comment = this.#comments.get(element);
+        if (comment !== undefined) comments.set(element, comment);
+      }
+      // The kernel cannot change a comment, so its element is replaced within the transaction.
+      const isOutdated = (element: string): boolean =>
+        !isMember(element) || written.get(element) !== comments.get(element);
+      const removed = elements.filter((element) => written.has(element) && isOutdated(element));
+      transaction.deleteElements(table, shape, removed).addElements(table, shape, members, comments);
       for (const element of removed) written.delete(element);
-      for (const element of members) written.add(element);
+      for (const element of members) written.set(element, comments.get(element));
     };
     update(blocked, this.#blocked, (element) => this.#desired.has(element));
     update(held, this.#held, (element) => this.#desired.get(element) === "held");

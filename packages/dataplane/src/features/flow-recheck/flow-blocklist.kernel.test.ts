@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { Socket } from "node:net";
 import { after, before, describe, it, type TestContext } from "node:test";
-import { must } from "@bulrush/base";
+import { closing, must } from "@bulrush/base";
 import { openConntrack } from "@bulrush/netlink";
 import { openSocketFd, withNetworkNamespace } from "@bulrush/netlink/testing";
 import { openNftConnection } from "@bulrush/nftables";
@@ -79,6 +79,21 @@ kernelTests(import.meta.filename, () => {
             assert.equal(socket.bytesRead, 0);
             blocklist.release(entry.flow);
             write();
+            await waitFor("the byte is echoed", () => socket.resume().bytesRead === 1);
+            assert.deepEqual(errors, []);
+          });
+
+          it(`releases ${name} after a restart and a reload of the table by nft`, async (t) => {
+            const { entry, errors, socket } = await hold(t, client, address);
+            const table = `table ${address.includes(":") ? "ip6" : "ip"} calico-blocklist`;
+            lab.nft(`delete ${table}\n${lab.run(`nft list ${table}`)}`);
+            using nft = closing(openNftConnection());
+            const next = new FlowBlocklist();
+            next.adopt(nft, { monotonicMs: 0, unixMs: 0 });
+            const flows = next.flowsWhere(() => true);
+            assert.deepEqual(flows, [entry.flow]);
+            for (const flow of flows) next.release(flow);
+            next.write(nft, { monotonicMs: 0, unixMs: 0 });
             await waitFor("the byte is echoed", () => socket.resume().bytesRead === 1);
             assert.deepEqual(errors, []);
           });

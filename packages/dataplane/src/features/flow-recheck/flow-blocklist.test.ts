@@ -111,6 +111,60 @@ it("FlowBlocklist keeps its entries and their expiry time across several restart
   assert.deepEqual(elements(nft), []);
 });
 
+it("FlowBlocklist restores what policy needs of a flow after a restart, and rewrites no element", () => {
+  const [client, server, service] = ["1", "2", "3"].map((last) => `fd00:1111:2222:3333:4444:5555:6666:777${last}`);
+  const flow = {
+    family: 6,
+    protocol: 6,
+    original: { source: client, destination: service, sourcePort: 40000, destinationPort: 65535 },
+    reply: { source: server, destination: client, sourcePort: 8443, destinationPort: 40000 },
+    status: 0xffff_bfff,
+    mark: 0xffff_ffff,
+    zone: 0,
+    tcp: { sawHandshake: true, isClosed: false },
+  } as ConntrackFlow;
+  const nft = new FakeNft();
+  const first = new FlowBlocklist();
+  first.add(entryOf(flow), 0);
+  first.write(nft, clocksAt(0));
+  const blocked = () => nft.readTable("ip6", "calico-blocklist")?.sets.get("blocked-flows");
+  const [comment = ""] = blocked()?.comments?.values() ?? [];
+  assert.ok(comment.length < 128, "nft can load the comment");
+
+  const next = new FlowBlocklist();
+  next.adopt(nft, clocksAt(0));
+  next.write(nft, clocksAt(0));
+  assert.ok(nft.transactions.at(-1)?.operations.every(({ kind }) => kind !== "delete-elements"));
+  assert.deepEqual(
+    next.flowsWhere(() => true),
+    [flow],
+  );
+  next.release(flow);
+  next.write(nft, clocksAt(0));
+  assert.equal(blocked()?.elements.size, 0);
+});
+
+it("FlowBlocklist keeps elements without a comment, and describes them once their entry is found", () => {
+  const nft = new FakeNft();
+  const first = new FlowBlocklist();
+  first.add(entryOf(UDP), 0);
+  const withoutComments = ({ operations }: Transaction) =>
+    nft.run(new Transaction().push(...operations.map((operation) => ({ ...operation, comments: new Map() }))));
+  first.write({ run: withoutComments }, clocksAt(0));
+  const restart = (): [FlowBlocklist, number] => {
+    const next = new FlowBlocklist();
+    next.adopt(nft, clocksAt(0));
+    next.write(nft, clocksAt(0));
+    assert.deepEqual(elements(nft), BOTH_DIRECTIONS);
+    return [next, next.flowsWhere(() => true).length];
+  };
+  const [second, flows] = restart();
+  assert.equal(flows, 0);
+  second.add(entryOf(UDP), 0);
+  second.write(nft, clocksAt(0));
+  assert.equal(restart()[1], 1);
+});
+
 it("FlowBlocklist blocks for at most one minute when the clock is set back", () => {
   const nft = new FakeNft();
   const first = new FlowBlocklist();

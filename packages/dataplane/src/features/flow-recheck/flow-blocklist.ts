@@ -11,13 +11,12 @@
 import { isDeepStrictEqual } from "node:util";
 import { minOf } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
-import type { ConntrackFlow, FlowEntry, FlowTuple } from "@bulrush/netlink";
+import type { ConntrackFlow, FlowEntry } from "@bulrush/netlink";
 import type { NftConnection, NftOperation } from "@bulrush/nftables";
 import type { MissingFeatures } from "../../config/kernel-features.ts";
-import { protocolLiteral } from "../policy/render/rule/protocol.ts";
 import { BlocklistTable } from "./blocklist-table.ts";
 import { isConnection, isOffloaded } from "./denied-flows.ts";
-import { isIpvsFlow } from "./ipvs-flow.ts";
+import { commentOf, elementsOf, flowOf, idleElementsOf } from "./flow-elements.ts";
 
 /** How long a flow stays in each stage. */
 const STAGE_MS = {
@@ -42,12 +41,14 @@ export interface ClockReading {
   readonly unixMs: number;
 }
 
-/** A blocked flow, or one set element of a previous run. */
+/** A blocked flow, or one inherited set element whose flow is unknown. */
 interface Block {
   readonly family: Family;
+  /** In the order of {@link elementsOf}. */
   readonly elements: readonly string[];
-  /** Undefined for an element of a previous run. */
   readonly flow: ConntrackFlow | undefined;
+  /** True if a previous run made the block. It starts its stage again if its conntrack entry is found. */
+  readonly isInherited: boolean;
   /** The conntrack entries that remain. A client can reach one server port through several Services. */
   entries: readonly FlowEntry[];
   readonly stage: Stage;
@@ -110,8 +111,9 @@ export class FlowBlocklist {
   }
 
   /**
-   * Loads the elements of the previous run. They do not say which end opened a flow, so the caller must find their
-   * conntrack entries with {@link has}, and then {@link add} or {@link release} each. Throws an NftError.
+   * Loads the blocks of the previous run. The caller must find their conntrack entries with {@link has}, and then
+   * {@link add} or {@link release} each. An element that belongs to no comment's flow and no entry just expires. Throws
+   * an NftError.
    */
   adopt(nft: NftConnection, now: ClockReading): void {
     for (const family of [4, 6] as const) {
@@ -119,10 +121,19 @@ export class FlowBlocklist {
       if (table === undefined) continue;
       // The wall clock may have been set back.
       const remainingMs = Math.min(table.expiresAtMs - now.unixMs, STAGE_MS.rejected);
-      for (const [element, stage] of table.elements) {
+      const inherit = (candidates: readonly string[], flow?: ConntrackFlow): void => {
+        const elements = candidates.filter((element) => table.elements.has(element) && !this.#byElement.has(element));
+        const [first] = candidates;
+        if (first === undefined || first !== elements[0]) return;
+        const stage = table.elements.get(first) ?? "rejected";
         const untilMs = now.monotonicMs + (stage === "held" ? STAGE_MS.held : remainingMs);
-        this.#insert({ family, elements: [element], flow: undefined, entries: [], stage, untilMs });
+        this.#insert({ family, elements, flow, isInherited: true, entries: [], stage, untilMs });
+      };
+      for (const [element, comment] of table.comments) {
+        const flow = flowOf(family, element, comment);
+        if (flow !== undefined) inherit(elementsOf(flow), flow);
       }
+      for (const element of table.elements.keys()) inherit([element]);
     }
   }
 
@@ -149,7 +160,7 @@ export class FlowBlocklist {
     const others = previous.flatMap(({ entries }) => entries.filter(isOther));
     const entries = keepsEntry ? [...others, entry] : others;
 
-    const known = previous.find((block) => block.flow !== undefined);
+    const known = previous.find((block) => !block.isInherited);
     const needed = known?.stage === "idle" ? idleElementsOf(flow) : elements;
     const isCovered = needed.every((element) => known?.elements.includes(element));
     if (known !== undefined && isCovered) known.entries = entries;
@@ -159,12 +170,12 @@ export class FlowBlocklist {
       const all = new Set([...elements, ...previous.flatMap((block) => block.elements)]);
       for (const block of previous) this.#remove(block);
       const untilMs = nowMs + STAGE_MS[stage];
-      this.#insert({ family: flow.family, elements: [...all], flow, entries, stage, untilMs });
+      this.#insert({ family: flow.family, elements: [...all], flow, isInherited: false, entries, stage, untilMs });
     }
     return keepsEntry ? "kept" : "unneeded";
   }
 
-  /** Returns the blocked flows that satisfy `matches`. Elements of a previous run have no flow. */
+  /** Returns the blocked flows that satisfy `matches`. */
   flowsWhere(matches: (flow: ConntrackFlow) => boolean): ConntrackFlow[] {
     const flows: ConntrackFlow[] = [];
     for (const stage of STAGES)
@@ -230,9 +241,11 @@ export class FlowBlocklist {
 
   #insert(block: Block): void {
     this.#stages[block.stage].add(block);
-    for (const element of block.elements) {
+    const treatment = block.stage === "held" ? "held" : "rejected";
+    for (const [index, element] of block.elements.entries()) {
+      const comment = index === 0 && block.flow !== undefined ? commentOf(block.flow) : undefined;
       this.#byElement.set(element, block);
-      this.#tables[block.family].set(element, block.stage === "held" ? "held" : "rejected");
+      this.#tables[block.family].set(element, treatment, comment);
     }
   }
 
@@ -253,31 +266,4 @@ function nextStage({ elements, flow, stage }: Block): Stage | undefined {
 
 function deleteEntries({ entries }: Block): void {
   for (const entry of entries) entry.delete();
-}
-
-/** Returns the set elements of a flow. A flow without ports has none. */
-function elementsOf(flow: ConntrackFlow): string[] {
-  const { original, protocol } = flow;
-  const elements = bothDirectionsOf(flow);
-  // IPVS translates the client's packets only after the input hook, and a reset must come from the Service's address.
-  if (elements.length > 0 && (isIpvsFlow(flow) || isConnection(flow))) elements.push(elementOf(protocol, original));
-  return [...new Set(elements)];
-}
-
-/** With IPVS, the Service's element would also stop the next connection from the same port, to an allowed backend. */
-function idleElementsOf(flow: ConntrackFlow): string[] {
-  return isIpvsFlow(flow) ? bothDirectionsOf(flow) : elementsOf(flow);
-}
-
-/** Returns the set elements that match a flow's packets after DNAT and before SNAT. */
-function bothDirectionsOf({ original: client, protocol, reply: server }: ConntrackFlow): string[] {
-  if (client.sourcePort === undefined || server.sourcePort === undefined) return [];
-  return [
-    elementOf(protocol, { ...client, destination: server.source, destinationPort: server.sourcePort }),
-    elementOf(protocol, { ...server, destination: client.source, destinationPort: client.sourcePort }),
-  ];
-}
-
-function elementOf(protocol: number, { destination, destinationPort, source, sourcePort }: FlowTuple): string {
-  return [protocolLiteral({ number: protocol }), source, sourcePort, destination, destinationPort].join(" . ");
 }

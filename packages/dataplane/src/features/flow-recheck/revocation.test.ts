@@ -435,6 +435,42 @@ describe("revocation", () => {
       assert.deepEqual([passingFlows(host), blocked().length, held()], [[flow(OTHER, A)], 2, []]);
     });
 
+  for (const protocol of [6, 17, 132])
+    describe(`a flow of protocol ${protocol} that a previous run blocked, and that conntrack has forgotten`, () => {
+      const restart = async (settings = {}): Promise<void> => {
+        await dataplane.stop();
+        dataplane = host.start(settings);
+      };
+
+      beforeEach(async () => {
+        host.flows.tracked = [flow(FRIEND, A, 40_000, { protocol })];
+        await change(DENY_ALL);
+        host.flows.tracked = [];
+      });
+
+      for (const TerminateDeniedConnections of ["true", "false"])
+        it(`is released when policy allows it again (revocation: ${TerminateDeniedConnections})`, async () => {
+          for (let i = 0; i < 2; i++) {
+            await restart({ TerminateDeniedConnections });
+            // Pod a may open the opposite flow all along.
+            await change(...INITIAL_MESSAGES, DENY_ALL);
+            assert.equal(blocked().length, 2);
+          }
+          await change(ALLOW_FRIENDS);
+          assert.deepEqual(blocked(), []);
+        });
+
+      it("is released if policy allowed it while the agent was down, but not on the basis of saved state", async () => {
+        await restart();
+        dataplane.setInputs?.({ isStale: true });
+        await change(...INITIAL_MESSAGES);
+        assert.equal(blocked().length, 2);
+        dataplane.setInputs?.({ isStale: false });
+        await host.advance(1000);
+        assert.deepEqual(blocked(), []);
+      });
+    });
+
   it("ends a remote pod's flows within 15 s of its change, with at most 10 walks a minute and no late mark", async () => {
     const peer = (i: number): string => `172.16.0.${i}`;
     const peers = Array.from({ length: 240 }, (_, i) => peer(i));
