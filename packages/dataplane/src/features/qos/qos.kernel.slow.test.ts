@@ -178,9 +178,11 @@ function defineTests(): void {
   }, async () => {
     const secondAddress = "10.65.0.9";
     lab.run(`ip -n a addr add ${secondAddress}/32 dev eth0`);
+    // The pod's other packets are marked too, such as the last ACK of an earlier test's connection.
     lab.run(
       "ip netns exec ext nft -f -",
-      "table ip probe { chain c { type filter hook input priority 0; ip dscp ef counter; ip dscp != ef counter; }; }",
+      `table ip probe { chain c { type filter hook input priority 0;
+        udp sport 8000 ip dscp ef counter; udp sport 8000 ip dscp != ef counter; }; }`,
     );
     const marked = (): number[] =>
       [...lab.run("ip netns exec ext nft list table ip probe").matchAll(/packets (\d+)/g)].map(([, n]) => Number(n));
@@ -190,12 +192,10 @@ function defineTests(): void {
     const sockets = [await lab.openUdpSocket("a", A, 8000), await lab.openUdpSocket("a", secondAddress, 8000)];
     await waitFor("the second address has its route", () => lab.run("ip route").includes(`${secondAddress} dev calia`));
     for (const socket of sockets) socket.send(EXT, 9, "x");
-    await waitFor("both packets have arrived marked", () => marked()[0] === 2);
+    await waitFor("both packets have arrived marked", () => assert.deepEqual(marked(), [2, 0]));
     await dataplane.send(pod({ ipv4_nets: [`${A}/32`, `${secondAddress}/32`] }));
-    const [, before = 0] = marked();
     for (const socket of sockets) socket.send(EXT, 9, "x");
-    await waitFor("both packets have arrived unmarked", () => (marked()[1] ?? 0) >= before + 2);
-    assert.equal(marked()[0], 2);
+    await waitFor("both packets have arrived unmarked", () => assert.deepEqual(marked(), [2, 2]));
   });
 }
 
