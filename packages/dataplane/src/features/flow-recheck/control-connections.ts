@@ -38,6 +38,10 @@ export class ControlConnections {
     this.#host = host;
   }
 
+  get hasKept(): boolean {
+    return this.#kept.size > 0;
+  }
+
   /** The monotonic time at which a walk should look for the kept connections again, or Infinity. */
   get recheckAtMs(): number {
     return minOf(Array.from(this.#kept.values(), ({ recheckAtMs }) => recheckAtMs));
@@ -86,7 +90,9 @@ export class ControlConnections {
     const wasReported = this.#isReported;
     this.#isReported = first !== undefined;
     if (first === undefined) return;
-    const message = `Policy denies the host's connections to ${first.role} at ${serverOf(first.flow)}. The open ones are kept, so that a correction can arrive`;
+    // Policy sees the backend of a Service.
+    const backend = joinHostPort(first.flow.reply.source, first.flow.reply.sourcePort ?? 0);
+    const message = `Policy denies the host's connections to ${first.role} at ${backend}. The open ones are kept, so that a correction can arrive`;
     if (!wasReported) context.log("warn", message, {});
     // An overdue recheck has failed, and the dataplane repeats it with a backoff.
     if (this.recheckAtMs > context.nowMs) context.requeueAt(this.recheckAtMs);

@@ -38,6 +38,14 @@ export function decideAction(flow: ConntrackFlow, evaluator: FlowEvaluator): Flo
   return protocol === TCP ? { verdict: "uncertain", uncertainty: "it is not known which end opened it" } : "delete";
 }
 
+/**
+ * Returns a blocked flow as it must be evaluated. Its mark says that a domain name rule once admitted it. That is enough
+ * to keep a flow whose name the agent has forgotten, but not to release one that policy has denied since.
+ */
+export function asBlocked(flow: ConntrackFlow): ConntrackFlow {
+  return { ...flow, mark: 0 };
+}
+
 /** Returns true for a TCP connection or an SCTP association. */
 export function isConnection({ protocol }: ConntrackFlow): boolean {
   return protocol === TCP || protocol === SCTP;

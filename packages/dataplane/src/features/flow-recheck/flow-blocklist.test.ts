@@ -50,6 +50,10 @@ it("FlowBlocklist frees the Service address of an IPVS connection that has becom
   for (const ms of [MINUTE_MS, 2 * MINUTE_MS]) blocklist.expire(ms);
   blocklist.add(entry, 2 * MINUTE_MS);
   blocklist.write(nft, clocksAt(2 * MINUTE_MS));
+  // A restart must not bring it back.
+  const next = new FlowBlocklist();
+  next.adopt(nft, clocksAt(2 * MINUTE_MS));
+  next.write(nft, clocksAt(2 * MINUTE_MS));
   assert.deepEqual(
     elements(nft),
     BOTH_DIRECTIONS.map((element) => element.replace("udp", "tcp")),
@@ -119,7 +123,7 @@ it("FlowBlocklist restores what policy needs of a flow after a restart, and rewr
     original: { source: client, destination: service, sourcePort: 40000, destinationPort: 65535 },
     reply: { source: server, destination: client, sourcePort: 8443, destinationPort: 40000 },
     status: 0xffff_bfff,
-    mark: 0xffff_ffff,
+    mark: 0,
     zone: 0,
     tcp: { sawHandshake: true, isClosed: false },
   } as ConntrackFlow;
@@ -128,7 +132,8 @@ it("FlowBlocklist restores what policy needs of a flow after a restart, and rewr
   first.add(entryOf(flow), 0);
   first.write(nft, clocksAt(0));
   const blocked = () => nft.readTable("ip6", "calico-blocklist")?.sets.get("blocked-flows");
-  const [comment = ""] = blocked()?.comments?.values() ?? [];
+  const [comment = "", ...others] = blocked()?.comments?.values() ?? [];
+  assert.deepEqual(others, [], "only the client's element has a comment");
   assert.ok(comment.length < 128, "nft can load the comment");
 
   const next = new FlowBlocklist();

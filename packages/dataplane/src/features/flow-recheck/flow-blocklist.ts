@@ -124,6 +124,7 @@ export class FlowBlocklist {
       const inherit = (candidates: readonly string[], flow?: ConntrackFlow): void => {
         const elements = candidates.filter((element) => table.elements.has(element) && !this.#byElement.has(element));
         const [first] = candidates;
+        // The first element identifies the block, and another block may have taken it.
         if (first === undefined || first !== elements[0]) return;
         const stage = table.elements.get(first) ?? "rejected";
         const untilMs = now.monotonicMs + (stage === "held" ? STAGE_MS.held : remainingMs);

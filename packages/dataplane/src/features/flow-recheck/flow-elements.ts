@@ -4,9 +4,10 @@
  * The elements match both directions, so they do not say which end opened the flow. A restarted agent needs that to
  * evaluate policy, and conntrack may have no entry. The element of the client's packets therefore has a comment:
  *
- *     udp . 10.65.0.2 . 40000 . 10.65.0.3 . 5353 comment "opened to 10.96.0.10 port 53 status 42 mark 0"
+ *     udp . 10.65.0.2 . 40000 . 10.65.0.3 . 5353 comment "opened to 10.96.0.10 port 53 status 42"
  *
- * It stays below 128 characters, the most that `nft -f` accepts when it loads a saved ruleset.
+ * The destination appears only if it was translated. The comment stays below 128 characters, the most that `nft -f`
+ * accepts when it loads a saved ruleset.
  */
 import { type Family, parseAddress } from "@bulrush/ip";
 import type { ConntrackFlow, FlowTuple } from "@bulrush/netlink";
@@ -15,7 +16,7 @@ import { protocolLiteral } from "../policy/render/rule/protocol.ts";
 import { isConnection } from "./denied-flows.ts";
 import { isIpvsFlow } from "./ipvs-flow.ts";
 
-const FLOW_COMMENT = /^opened to (\S+) port (\d+) status (\d+) mark (\d+)( handshake)?$/;
+const FLOW_COMMENT = /^opened(?: to (\S+) port (\d+))? status (\d+)( handshake)?$/;
 
 /** Returns the set elements of a flow, first that of the client's packets. A flow without ports has none. */
 export function elementsOf(flow: ConntrackFlow): string[] {
@@ -32,24 +33,26 @@ export function idleElementsOf(flow: ConntrackFlow): string[] {
 }
 
 /** Returns the comment for the first of a flow's elements. It has what policy needs and the element lacks. */
-export function commentOf({ mark, original, status, tcp }: ConntrackFlow): string {
+export function commentOf({ original, reply, status, tcp }: ConntrackFlow): string {
+  const isTranslated = original.destination !== reply.source || original.destinationPort !== reply.sourcePort;
+  const destination = isTranslated ? ` to ${original.destination} port ${original.destinationPort}` : "";
   const handshake = tcp?.sawHandshake === true ? " handshake" : "";
-  return `opened to ${original.destination} port ${original.destinationPort} status ${status} mark ${mark}${handshake}`;
+  return `opened${destination} status ${status}${handshake}`;
 }
 
-/** Restores a flow without its source NAT, which policy does not see. Returns `undefined` for any other comment. */
+/** Restores a flow without its source NAT and its mark. Returns `undefined` for any other comment. */
 export function flowOf(family: Family, element: string, comment: string): ConntrackFlow | undefined {
-  const [, destination = "", port, status, mark, handshake] = FLOW_COMMENT.exec(comment) ?? [];
   const [name = "", client = "", clientPort, server = "", serverPort] = element.split(" . ");
+  const [, destination = server, port = serverPort, status, handshake] = FLOW_COMMENT.exec(comment) ?? [];
   const protocol = protocolNumber(name);
-  if (protocol === undefined || parseAddress(destination) === undefined) return undefined;
+  if (status === undefined || protocol === undefined || parseAddress(destination) === undefined) return undefined;
   return {
     family,
     protocol,
     original: { source: client, sourcePort: Number(clientPort), destination, destinationPort: Number(port) },
     reply: { source: server, sourcePort: Number(serverPort), destination: client, destinationPort: Number(clientPort) },
     status: Number(status),
-    mark: Number(mark),
+    mark: 0,
     zone: 0,
     ...(name === "tcp" && { tcp: { sawHandshake: handshake !== undefined, isClosed: false } }),
   };

@@ -124,6 +124,7 @@ describe("revocation", () => {
         open(node, neighbor, 443),
         open(server, node, 443),
         open(A, server, 443),
+        { ...open(node, server, 443), protocol: 17 },
       ];
       host.flows.tracked = [watch, ...others];
       await deny();
@@ -137,6 +138,25 @@ describe("revocation", () => {
       await useServer("192.168.7.30");
       await deny();
       assert.deepEqual(passingFlows(host), [watch]);
+    });
+
+    it("names the backend of a Service, which is what a rule must allow", async () => {
+      host.flows.tracked = [{ ...watch, reply: { ...watch.reply, source: neighbor, sourcePort: 8443 }, status: 0x26 }];
+      await deny();
+      assert.match(notices().join(), /the API server at 192.168.7.21:8443/);
+    });
+
+    it("keeps reporting after a change that concerns other flows", async () => {
+      await deny();
+      const before = walks();
+      await change(REDEFINED, UNFRIEND);
+      assert.deepEqual([walks(), notices().length], [before + 1, 1]);
+    });
+
+    it("stops reporting when the last policy is deleted", async () => {
+      await deny();
+      await change({ msg: "HostEndpointRemove", id: "uplink" }, { msg: "UnknownPodsUpdate", areAllowed: true });
+      assert.deepEqual(notices(), []);
     });
 
     it("reports the connection until the correction, however long that takes", async () => {
