@@ -423,3 +423,14 @@ test("host endpoints: an endpoint that names lo applies to the host's own traffi
   assert.equal(explain(state, { source: { host: "two" } }).verdict, "deny");
   assert.equal(explain(state, {}).verdict, "allow");
 });
+
+test("host endpoints: loopback ingress sees a host's own packet after DNAT, even in doNotTrack policy", () => {
+  const lo = hostEndpoint("lo", { name: "lo", labels: labelMap({ host: "two" }), profile_ids: ["open"] }, "two");
+  const toOwnBackend: Partial<Flow> = { source: { host: "two" }, original: { address: "10.96.0.1", port: 443 } };
+  const verdictWith = (action: Rule, port: number): string => {
+    const rule: Rule = { ...action, protocol: "tcp", dst_ports: [port] };
+    return explain([...TWO_HOSTS, lo, onTwo("u", [rule], { untracked: true })], toOwnBackend).verdict;
+  };
+  assert.deepEqual([verdictWith(ALLOW, 80), verdictWith(ALLOW, 443)], ["allow", "allow"]);
+  assert.deepEqual([verdictWith(DENY, 80), verdictWith(DENY, 443)], ["deny", "allow"]);
+});

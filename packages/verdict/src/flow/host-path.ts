@@ -72,7 +72,8 @@ export function evaluateHops(
       // The stages after the deciding one matter only if staged policies are enforced.
       const deciding = results.findIndex(({ verdict }) => verdict !== "none");
       pushAll(verdicts, deciding < 0 ? results : results.slice(0, deciding + 1));
-      isUntranslated ||= hop.translates && results[0]?.stage === "untracked" && results[0].verdict === "allow";
+      const isUntracked = results[0]?.stage === "untracked" && results[0].verdict === "allow";
+      isUntranslated ||= hop.translates && isUntracked && isBeforeDnat(hop, direction, "untracked");
       enforced.hasStaged ||= results.some(({ staged }) => staged !== undefined);
       const stagedVerdicts = results.map(({ verdict, staged }) => staged?.verdict ?? verdict);
       enforced.isDenied ||= stagedVerdicts.find((verdict) => verdict !== "none") === "deny";
@@ -142,6 +143,13 @@ function traversalsOf(state: DataplaneState, hop: Hop, { source, destination }: 
   ];
 }
 
+/** Returns whether a stage of host endpoint policy sees the packet before the node translates its destination. */
+export function isBeforeDnat({ from }: Hop, direction: Direction, stage: HostVerdict["stage"]): boolean {
+  // A packet of the host itself is tracked and translated before it returns through the loopback interface.
+  if (from === "host" && direction === "ingress") return false;
+  return stage === "untracked" || stage === "pre-dnat";
+}
+
 function addressText({ packet }: Hop): string {
   return packet.source === undefined ? "the source" : formatAddress(packet.source);
 }
@@ -164,9 +172,8 @@ export function evaluateStage(
   const hasPolicy = lists.tiers.some((tier) => tier[`${direction}_policies`].length > 0);
   if (stage !== "normal" && !hasPolicy) return undefined;
   const base = { endpoint: id, direction, stage };
-  // A packet of the host itself is translated before it returns through the loopback interface.
-  const isBeforeDnat = stage === "untracked" || (stage === "pre-dnat" && hop.from !== "host");
-  const context = { ...flowContext, packet: isBeforeDnat ? hop.arriving : hop.packet, isHostPolicy: true };
+  const packet = isBeforeDnat(hop, direction, stage) ? hop.arriving : hop.packet;
+  const context = { ...flowContext, packet, isHostPolicy: true };
   const exemption =
     (stage === "normal" ? tunnelExemption(context.state, hop, direction) : undefined) ??
     failsafeReason(context.packet, direction, stage, hop.settings);

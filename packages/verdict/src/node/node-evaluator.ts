@@ -8,7 +8,7 @@ import { enforcedPolicies, evaluatePolicies, type PolicyLists, workloadLists } f
 import type { Decision, HostVerdict, Outcome } from "../flow/flow.ts";
 import type { Hop } from "../flow/hops.ts";
 import { primaryNodeAddresses } from "../flow/host-endpoints.ts";
-import { evaluateStage, listsOf } from "../flow/host-path.ts";
+import { evaluateStage, isBeforeDnat, listsOf } from "../flow/host-path.ts";
 import type { KernelTunnels } from "../flow/kernel-tunnels.ts";
 import type { EvaluatedRules, RuleContext } from "../flow/match-rule.ts";
 import type { NodeSettings } from "../flow/node-settings.ts";
@@ -178,7 +178,7 @@ export class NodeEvaluator {
       const id = link?.hostEndpoint ?? "";
       const endpoint = state.hostEndpoints.get(id);
       if (endpoint === undefined || direction !== (end ?? direction)) return undefined;
-      const context = contextOf(stage === "untracked" || stage === "pre-dnat" ? hop.arriving : packet);
+      const context = contextOf(isBeforeDnat(hop, direction, stage) ? hop.arriving : packet);
       const result = evaluateStage(context, hop, { id, endpoint }, direction, stage, options);
       const lists = listsOf(endpoint, direction, stage);
       const enforced = staged && findReplacedPolicies(lists, staged);
