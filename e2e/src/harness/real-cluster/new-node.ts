@@ -55,12 +55,10 @@ export async function joinUnderDenyPolicy(cluster: Cluster, network: Network): P
   await cluster.kubectl("delete", "validatingadmissionpolicybinding,validatingadmissionpolicy", "hold-agent");
   await waitForLine("ended");
   await cluster.kubectl("delete", "pod/early", "networkpolicy/early");
-  // The agent warns of this. Later steps expect no warning, so its pod is replaced.
   const agent = ["--namespace=kube-system", "--selector=k8s-app=bulrush-agent"];
   await waitFor(
-    "the agent's warning",
-    async () => (await cluster.kubectl("logs", ...agent, "--tail=-1")).includes("Terminated denied flows"),
+    "the agent to log the termination",
+    async () => (await cluster.kubectl("logs", ...agent, "--tail=-1")).includes("Terminated connections"),
     CLUSTER_WAIT,
   );
-  await cluster.kubectl("delete", "pods", ...agent, `--field-selector=spec.nodeName=${node.name}`);
 }
