@@ -52,6 +52,17 @@ const HOLD_BULRUSH = [
   },
 ];
 
+/** Returns once the API server enforces the hold, which it does only some time after the policy is stored. */
+async function holdBulrush(cluster: Cluster): Promise<void> {
+  await cluster.apply(...HOLD_BULRUSH);
+  const name = "bulrush-absent";
+  const binding = { apiVersion: "v1", kind: "Binding", metadata: { name }, target: { name: "node-1" } };
+  const command = ["kubectl", "create", `--raw=/api/v1/namespaces/kube-system/pods/${name}/binding`, "--filename=-"];
+  const expectRefusal = (): Promise<void> =>
+    assert.rejects(cluster.controlPlane.run(command, JSON.stringify(binding)), /hold-bulrush/);
+  await waitFor("the hold to refuse a binding", expectRefusal, CLUSTER_WAIT);
+}
+
 async function releaseBulrush(cluster: Cluster): Promise<void> {
   await cluster.kubectl("delete", "validatingadmissionpolicybinding,validatingadmissionpolicy", "hold-bulrush");
   // The scheduler would retry these pods only after a backoff.
@@ -90,7 +101,8 @@ async function deniedPackets(cluster: Cluster): Promise<number> {
 async function joinUnderDenyPolicy(cluster: Cluster, network: CniNetwork): Promise<void> {
   progress("Adding a node under a deny policy, with an agent that starts late");
   const egress = [{ to: hostPeers(CONTROL_PLANE), ports: [{ port: ALLOWED_PORT }] }];
-  await cluster.apply(isolate("newcomer", { egress }), ...HOLD_BULRUSH);
+  await cluster.apply(isolate("newcomer", { egress }));
+  await holdBulrush(cluster);
   const node = await join(cluster, network);
   const expectHeldBack = async (): Promise<void> => {
     assert.deepEqual(await taintsOf(cluster, node), [STARTUP_TAINT]);
@@ -110,7 +122,7 @@ async function joinUnderDenyPolicy(cluster: Cluster, network: CniNetwork): Promi
 /** Also the control of the other case: without the policy, the same client reaches the port, and its packets are counted. */
 async function joinWhileDown(cluster: Cluster, network: CniNetwork): Promise<void> {
   progress("Adding a node without any policy, while Bulrush is down");
-  await cluster.apply(...HOLD_BULRUSH);
+  await holdBulrush(cluster);
   const selector = "--selector=k8s-app in (calico-typha,bulrush-manager,bulrush-agent)";
   await cluster.kubectl("delete", "pods", NAMESPACE, selector, "--grace-period=1");
   const node = await join(cluster, network);
