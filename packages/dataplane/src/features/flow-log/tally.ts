@@ -1,5 +1,6 @@
 import type { ConntrackFlow } from "@bulrush/netlink";
 import type { FlowCounts, FlowSource, ObservedFlow } from "../../api/flow-record.ts";
+import { isTranslated } from "../flow-recheck/translation.ts";
 import { protocolLiteral } from "../policy/render/rule/protocol.ts";
 import type { Pod } from "./local-pods.ts";
 
@@ -47,11 +48,6 @@ export function addressAt({ original, reply }: ConntrackFlow, direction: Tally["
 /** Returns a key of the headers that both a conntrack entry and a logged packet have, without the source port. */
 export function packetKey({ original, protocol, reply }: ConntrackFlow): string {
   return [original.source, reply.source, protocol, reply.sourcePort, original.icmp?.type, original.icmp?.code].join();
-}
-
-/** Returns true if DNAT or IPVS has changed the flow's destination. */
-export function isTranslated({ original, reply }: ConntrackFlow): boolean {
-  return original.destination !== reply.source || original.destinationPort !== reply.sourcePort;
 }
 
 /** Returns the counts and times to report for a part of a tally. */

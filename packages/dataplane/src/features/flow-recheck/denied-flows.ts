@@ -1,6 +1,6 @@
 import type { ConntrackFlow, FlowEntry } from "@bulrush/netlink";
 import type { FlowEvaluator, Uncertain } from "./flow-evaluator.ts";
-import { isIpvsFlow } from "./ipvs-flow.ts";
+import { isIpvsFlow } from "./translation.ts";
 
 /** Conntrack status bits IPS_SRC_NAT and IPS_DST_NAT. */
 const TRANSLATED = 0x30;

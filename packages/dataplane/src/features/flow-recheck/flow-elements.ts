@@ -14,7 +14,7 @@ import type { ConntrackFlow, FlowTuple } from "@bulrush/netlink";
 import { protocolNumber } from "@bulrush/nftables";
 import { protocolLiteral } from "../policy/render/rule/protocol.ts";
 import { isConnection } from "./denied-flows.ts";
-import { isIpvsFlow } from "./ipvs-flow.ts";
+import { isIpvsFlow, isTranslated } from "./translation.ts";
 
 const FLOW_COMMENT = /^opened(?: to (\S+) port (\d+))? status (\d+)( handshake)?$/;
 
@@ -33,9 +33,9 @@ export function idleElementsOf(flow: ConntrackFlow): string[] {
 }
 
 /** Returns the comment for the first of a flow's elements. It has what policy needs and the element lacks. */
-export function commentOf({ original, reply, status, tcp }: ConntrackFlow): string {
-  const isTranslated = original.destination !== reply.source || original.destinationPort !== reply.sourcePort;
-  const destination = isTranslated ? ` to ${original.destination} port ${original.destinationPort}` : "";
+export function commentOf(flow: ConntrackFlow): string {
+  const { original, status, tcp } = flow;
+  const destination = isTranslated(flow) ? ` to ${original.destination} port ${original.destinationPort}` : "";
   const handshake = tcp?.sawHandshake === true ? " handshake" : "";
   return `opened${destination} status ${status}${handshake}`;
 }

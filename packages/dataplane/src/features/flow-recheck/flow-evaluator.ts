@@ -14,6 +14,7 @@ import type { Interface } from "../../kernel/interfaces.ts";
 import { type InterfaceAssignment, matchHostEndpoints } from "../policy/managers/host-endpoint-match.ts";
 import { FlowPaths, type Location, type PathInputs } from "./flow-paths.ts";
 import { PodRanges } from "./pod-ranges.ts";
+import { isTranslated } from "./translation.ts";
 
 /** IPS_EXPECTED (enum ip_conntrack_status): the flow is RELATED to another connection. */
 const EXPECTED = 1;
@@ -181,12 +182,11 @@ export class FlowEvaluator {
     const { icmp, sourcePort } = original;
     const header = { ipVersion: family, protocol, source: addressOf(original.source), sourcePort, icmp };
     const packet = { ...header, destination: addressOf(reply.source), port: reply.sourcePort };
-    const isTranslated = original.destination !== reply.source || original.destinationPort !== reply.sourcePort;
-    const beforeDnat = isTranslated
+    const beforeDnat = isTranslated(flow)
       ? { ...header, destination: addressOf(original.destination), port: original.destinationPort }
       : undefined;
     const originalLinks =
-      from === "host" && isTranslated
+      from === "host" && beforeDnat !== undefined
         ? this.#links(paths.locate(original.destination), original.destination)
         : [undefined];
     const ends = this.#links(to, reply.source, pods.to);
@@ -197,7 +197,7 @@ export class FlowEvaluator {
           original: beforeDnat,
           from: start,
           to: end,
-          originalTo: isTranslated ? link : end,
+          originalTo: beforeDnat === undefined ? end : link,
         })),
       ),
     );
