@@ -2,7 +2,7 @@ import { Backoff, messageOf, sleep } from "@bulrush/base";
 import { guardLimits, probeGraphConfig, probeSettings } from "@bulrush/calc";
 import type { FelixConfig } from "@bulrush/config";
 import { type Budget, DEFAULT_BUDGET } from "@bulrush/convert";
-import { type DataplaneConfig, dataplaneConfig, type DataplaneEvents } from "@bulrush/dataplane";
+import { type DataplaneConfig, dataplaneConfig, type DataplaneEvents, type DataplaneInputs } from "@bulrush/dataplane";
 import type { Update } from "@bulrush/model";
 import type { Encapsulation } from "@bulrush/proto";
 import type { Runtime, Shutdown } from "@bulrush/runtime";
@@ -34,7 +34,7 @@ export interface DataplaneStageOptions extends Pick<Runtime, "clock" | "logger" 
 
 /** The state of the source and the graph that the dataplane needs, besides the graph's messages. */
 interface Upstream {
-  isStale(): boolean;
+  freshness(): Pick<DataplaneInputs, "isInSync" | "isStale">;
   replacedByStaged(): ReadonlySet<string>;
 }
 
@@ -98,7 +98,7 @@ export class DataplaneStage {
     });
     if (dataplane === undefined) return undefined;
     // The dataplane must know before its first apply whether it receives saved state.
-    dataplane.setInputs({ isStale: this.#upstream.isStale() });
+    dataplane.setInputs(this.#upstream.freshness());
     const { graph, encapsulation } = probeGraphConfig(probe, values);
     this.#state = { phase: "running", dataplane, encapsulation };
     this.#options.onPrepared(dataplane);
@@ -123,11 +123,13 @@ export class DataplaneStage {
    * because the updates that it missed are still on their way when the source reconnects.
    */
   onUpstreamChange(): void {
-    if (this.#upstream.isStale()) this.live?.setInputs({ isStale: true });
+    const { isInSync, isStale } = this.#upstream.freshness();
+    if (isStale) this.live?.setInputs({ isStale });
+    if (!isInSync) this.live?.setInputs({ isInSync });
   }
 
   #updateInputs(): void {
-    this.live?.setInputs({ isStale: this.#upstream.isStale(), replacedByStaged: this.#upstream.replacedByStaged() });
+    this.live?.setInputs({ ...this.#upstream.freshness(), replacedByStaged: this.#upstream.replacedByStaged() });
   }
 
   #start(config: DataplaneConfig): Promise<LiveDataplane> {

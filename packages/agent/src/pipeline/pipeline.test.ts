@@ -36,3 +36,16 @@ test("tells a silent dataplane of a recovery once the source has caught up", asy
   await rig.source.onSequence?.(2);
   await waitFor(() => !rig.dataplane.isStale);
 });
+
+test("is in sync with a Typha that cannot follow pods, but not without a connection", async (t) => {
+  const rig = agentRig();
+  t.after(() => rig.agent.stop());
+  await rig.sync([readyFlag()]);
+  const inputsAfter = (report: AgentRig["report"]) => {
+    rig.report = report;
+    rig.dataplane.status("in-sync", "");
+    return [rig.dataplane.isInSync, rig.dataplane.isStale];
+  };
+  assert.deepEqual(inputsAfter({ connected: false, detail: "" }), [false, true]);
+  assert.deepEqual(inputsAfter({ connected: true, mayMissPods: true, detail: "" }), [true, true]);
+});

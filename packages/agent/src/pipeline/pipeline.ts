@@ -32,10 +32,11 @@ export interface Pipeline {
  */
 export function createPipeline(options: PipelineOptions): Pipeline {
   const { clock, graphEvents, listeners, settings, validator } = options;
-  let isSourceStale = false;
+  let connection = { connected: true, mayMissPods: false };
+  const isInSync = (): boolean => connection.connected && graph.status === "in-sync";
 
   const dataplane: DataplaneStage = new DataplaneStage(options, {
-    isStale: () => isSourceStale || graph.status !== "in-sync",
+    freshness: () => ({ isInSync: isInSync(), isStale: !isInSync() || connection.mayMissPods }),
     replacedByStaged: () => graph.lookups.replacedByStaged,
   });
 
@@ -64,7 +65,7 @@ export function createPipeline(options: PipelineOptions): Pipeline {
       graph.onAddressNotices(notices);
     },
     onConnectionChange({ connected, mayMissPods = false }) {
-      isSourceStale = !connected || mayMissPods;
+      connection = { connected, mayMissPods };
       dataplane.onUpstreamChange();
     },
     onDirectoryChange: () => dataplane.live?.republishStatus(),

@@ -10,10 +10,15 @@ import type { DataplaneStatus, FromDataplane } from "./status.ts";
 export interface DataplaneInputs {
   /**
    * Whether the agent may be missing changes of pods (initially false). While it may, the dataplane does not assign a new
-   * interface to an endpoint by IP address, because another pod may have reused the address. Revocation does not begin
-   * until the input has been current once, and no held connection is reset while it is stale.
+   * interface to an endpoint by IP address, because another pod may have reused the address, and it resets no held
+   * connection.
    */
   readonly isStale: boolean;
+  /**
+   * Whether the agent is in sync with its source (initially true), even if that source cannot follow pods. Revocation does
+   * not begin until it has been once, because saved state can be older than the policy that admitted a connection.
+   */
+  readonly isInSync: boolean;
   /** The addresses that no message may divert (initially none). This is the only input that triggers an apply. */
   readonly controlAddresses: readonly ControlAddress[];
   /** The IDs of the policies that staged policies replace or delete, for the staged verdicts of flows. */

@@ -7,7 +7,7 @@ import { HostCheck } from "../features/endpoint-status/host-check.ts";
 import { FlowLog } from "../features/flow-log/flow-log.ts";
 import { blocklistDrops, blocklistTable } from "../features/flow-recheck/blocklist-table.ts";
 import { recordFirstInstall } from "../features/flow-recheck/first-install.ts";
-import { FlowRecheck } from "../features/flow-recheck/flow-recheck.ts";
+import { FlowRecheck, type InputStatus } from "../features/flow-recheck/flow-recheck.ts";
 import { ReleasedAddresses } from "../features/flow-recheck/released-addresses.ts";
 import { hasFelixIptablesRules } from "../features/iptables/felix-rules.ts";
 import { IptablesTakeover } from "../features/iptables/iptables-takeover.ts";
@@ -82,7 +82,7 @@ export function createReconcilers(
   support: KernelSupport,
   discovery: DiscoveryInputs,
   events: DataplaneEvents,
-  replacedByStaged: () => ReadonlySet<string>,
+  inputs: InputStatus & { readonly replacedByStaged: () => ReadonlySet<string> },
   detectLinkUp: (name: string) => void,
 ): Reconcilers {
   const { config, endpoints, interfaces } = host;
@@ -98,9 +98,7 @@ export function createReconcilers(
     families.map(blocklistTable),
   );
   const domainNames = new DomainNames(host, policy);
-  const recheck = new FlowRecheck(host, policy, discovery.isInputStale, (flow, patterns) =>
-    domainNames.isResolved(flow, patterns),
-  );
+  const recheck = new FlowRecheck(host, policy, inputs, (flow, patterns) => domainNames.isResolved(flow, patterns));
   policy.onExternalChange.add(() => recheck.restoreBlocks());
   const released: ReleasedAddresses = new ReleasedAddresses(
     host,
@@ -135,7 +133,7 @@ export function createReconcilers(
       copiesReplies: () => policy.programmer.programs(policy.managers.replyTable),
       domainNames,
       drops,
-      replacedByStaged,
+      replacedByStaged: inputs.replacedByStaged,
       onFlows: (batch) => events.onFlows?.(batch),
     });
   const { hostEndpoints } = policy.managers;

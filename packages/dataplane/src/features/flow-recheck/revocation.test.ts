@@ -354,13 +354,24 @@ describe("revocation", () => {
     await dataplane.stop();
     host.flows.tracked = [flow(FRIEND, A), flow(OTHER, A)];
     dataplane = host.start();
-    dataplane.setInputs?.({ isStale: true });
+    dataplane.setInputs?.({ isStale: true, isInSync: false });
     await change(...INITIAL_MESSAGES, ipSet("friends", "NET"));
     assert.equal(passingFlows(host).length, 2);
     await change(ipSet("friends", "NET", `${OTHER}/32`));
-    dataplane.setInputs?.({ isStale: false });
+    dataplane.setInputs?.({ isStale: false, isInSync: true });
     await host.advance(1000);
     assert.deepEqual(passingFlows(host), [flow(OTHER, A)]);
+  });
+
+  it("holds denied flows and acknowledges after a restart with a source that cannot follow pods", async () => {
+    await dataplane.stop();
+    host.flows.tracked = [flow(FRIEND, A)];
+    dataplane = host.start();
+    dataplane.setInputs?.({ isStale: true, isInSync: true });
+    await change(...INITIAL_MESSAGES, DENY_ALL);
+    dataplane.mark(7);
+    await host.advance(100_000);
+    assert.deepEqual([passingFlows(host), held().length, host.applied.at(-1)], [[], 2, 7]);
   });
 
   it("blocks an open TCP connection beyond its first keepalive probe, and does not block a closed one", async () => {
@@ -415,7 +426,7 @@ describe("revocation", () => {
     dataplane.setInputs?.({ isStale: true });
     await host.advance(60_000);
     assert.equal(held().length, 2);
-    dataplane.setInputs?.({ isStale: false });
+    dataplane.setInputs?.({ isStale: false, isInSync: true });
     await host.advance(1000);
     assert.deepEqual([blocked().length, held()], [2, []]);
   });
@@ -443,12 +454,12 @@ describe("revocation", () => {
       await change(DENY_ALL);
       await dataplane.stop();
       dataplane = host.start({ TerminateDeniedConnections });
-      dataplane.setInputs?.({ isStale: true });
+      dataplane.setInputs?.({ isStale: true, isInSync: false });
       await change(...INITIAL_MESSAGES, DENY_ALL);
       await host.advance(100_000);
       assert.deepEqual([passingFlows(host), held().length], [[], 4]);
       await change(ALLOW_FRIENDS, UNFRIEND);
-      dataplane.setInputs?.({ isStale: false });
+      dataplane.setInputs?.({ isStale: false, isInSync: true });
       await host.advance(1000);
       assert.deepEqual([passingFlows(host), held().length], [[flow(OTHER, A)], 2]);
       await host.advance(200_000);
@@ -482,10 +493,10 @@ describe("revocation", () => {
 
       it("is released if policy allowed it while the agent was down, but not on the basis of saved state", async () => {
         await restart();
-        dataplane.setInputs?.({ isStale: true });
+        dataplane.setInputs?.({ isStale: true, isInSync: false });
         await change(...INITIAL_MESSAGES);
         assert.equal(blocked().length, 2);
-        dataplane.setInputs?.({ isStale: false });
+        dataplane.setInputs?.({ isStale: false, isInSync: true });
         await host.advance(1000);
         assert.deepEqual(blocked(), []);
       });
@@ -544,7 +555,7 @@ describe("revocation", () => {
     await dataplane.stop();
     host.flows.tracked = [flow(FRIEND, A)];
     dataplane = host.start();
-    dataplane.setInputs?.({ isStale: true });
+    dataplane.setInputs?.({ isStale: true, isInSync: false });
     await change(...INITIAL_MESSAGES, { msg: "AddressesReleased", addresses: [FRIEND], reassigned: [] });
     assert.deepEqual(host.flows.tracked, []);
   });
