@@ -33,7 +33,11 @@ kernelTests(import.meta.filename, () => {
       conntrack.close();
       nft.close();
     });
-    const [entry] = conntrack.entriesWhere(({ original }) => original.sourcePort === socket.localPort);
+    // An earlier test's connection between other addresses may have had the same source port.
+    const [entry] = conntrack.entriesWhere(
+      ({ original: { destination, source, sourcePort } }) =>
+        source === socket.localAddress && sourcePort === socket.localPort && destination === address,
+    );
     const blocklist = new FlowBlocklist();
     const write = () => blocklist.write(nft, { monotonicMs: 0, unixMs: 0 });
     assert.equal(blocklist.add(must(entry, "an entry"), 0), "kept");
