@@ -79,6 +79,26 @@ test("enforces the saved state after two seconds when the kernel has no rules, a
   await rig.agent.stop();
 });
 
+test("tells the dataplane that it is in sync only once it has a ready datastore's state", async (t) => {
+  const directory = newDirectory();
+  await saveState(directory, pod("a"));
+  const rig = await startOn(directory, false);
+  t.after(() => rig.agent.stop());
+  await waitFor(() => rig.dataplane.sent.some(({ msg }) => msg === "InSync"));
+  assert.equal(rig.dataplane.isInSync, false);
+  const isInSyncAfterStatus = (): unknown => {
+    rig.dataplane.status("in-sync", "");
+    return rig.dataplane.isInSync;
+  };
+
+  rig.report = { connected: true, detail: "" };
+  assert.equal(isInSyncAfterStatus(), false);
+
+  await rig.source.onUpdates([{ ...readyFlag(), value: false } as Update]);
+  await rig.source.onStatusUpdated("in-sync");
+  assert.equal(isInSyncAfterStatus(), false);
+});
+
 test("saves the source's last position when it stops", async () => {
   const directory = newDirectory();
   const rig = agentRig({}, undefined, { stateDirectory: directory });

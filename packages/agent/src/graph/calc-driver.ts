@@ -163,6 +163,12 @@ export class CalcDriver implements SourceCallbacks {
     return this.#status;
   }
 
+  /** True while the dataplane enforces an earlier graph, or one that gets no updates because the datastore is not ready. */
+  get isBehindSource(): boolean {
+    const enforced = this.#enforced();
+    return enforced !== undefined && (enforced !== this.#state || enforced.isFrozen);
+  }
+
   /** True once the first calculation graph has received the full datastore contents. */
   get running(): boolean {
     return this.#graph !== undefined;

@@ -33,10 +33,13 @@ export interface Pipeline {
 export function createPipeline(options: PipelineOptions): Pipeline {
   const { clock, graphEvents, listeners, settings, validator } = options;
   let connection = { connected: true, mayMissPods: false };
-  const isInSync = (): boolean => connection.connected && graph.status === "in-sync";
+  const isSourceInSync = (): boolean => connection.connected && graph.status === "in-sync";
 
   const dataplane: DataplaneStage = new DataplaneStage(options, {
-    freshness: () => ({ isInSync: isInSync(), isStale: !isInSync() || connection.mayMissPods }),
+    freshness: () => ({
+      isInSync: isSourceInSync() && !graph.isBehindSource,
+      isStale: !isSourceInSync() || connection.mayMissPods,
+    }),
     replacedByStaged: () => graph.lookups.replacedByStaged,
   });
 

@@ -10,11 +10,6 @@ export interface AddressCleanup {
    * that may have an earlier owner's entries become stale. A pod that predates the agent keeps its entries.
    */
   onAttached(addresses: Iterable<string>, pod: { readonly isNew: boolean }): void;
-  /**
-   * Records that the routes of these canonical addresses are being repaired. Packets that went elsewhere meanwhile have
-   * left entries that no policy of the address's workload saw.
-   */
-  onRerouted(addresses: Iterable<string>): void;
   /** Returns true while a local workload has the address and its stale entries could not be deleted yet. */
   isBlocked(address: string): boolean;
 }

@@ -22,8 +22,8 @@ const KEEP_EXPIRED_MS = 600_000;
 export interface Learned extends ResolvedAddress {
   /** For an element of the previous run whose name is unknown, the only lists that it opens. */
   readonly lists?: readonly string[];
-  /** True if the previous run saved it. A rule that is gone by now may have allowed it. */
-  readonly isSaved?: boolean;
+  /** True if a rule has allowed it before, perhaps one that is gone by now. */
+  readonly wasOpen?: boolean;
 }
 
 /** The elements that open an address, or why it stays closed. */
@@ -82,21 +82,12 @@ export class PodResolutions {
 
   /** Records an address and writes its elements. An earlier answer for the same names is never cut short. */
   learn(learned: Learned, nowMs: number): void {
-    const { address, isSaved = false, lists, names, refusal } = learned;
+    const { address, lists, names, refusal, wasOpen = false } = learned;
     const key = `${address} ${refusal} ${(lists ?? names).join()}`;
     const known = this.#pools.open.entries.get(key) ?? this.#pools.closed.entries.get(key);
     const expiresAtMs = Math.max(learned.expiresAtMs, known?.expiresAtMs ?? 0);
-    const blank = { isExpired: false, wasOpen: false, closed: "name-not-allowed", elements: [] } as const;
-    const entry: Entry = known ?? {
-      key,
-      names,
-      address,
-      refusal,
-      ...(lists && { lists }),
-      isSaved,
-      expiresAtMs,
-      ...blank,
-    };
+    const blank = { isExpired: false, wasOpen, closed: "name-not-allowed", elements: [] } as const;
+    const entry: Entry = known ?? { key, names, address, refusal, ...(lists && { lists }), expiresAtMs, ...blank };
     if (known === undefined) addMember(this.#byAddress, address, entry);
     entry.expiresAtMs = expiresAtMs;
     entry.isExpired = false;
@@ -185,11 +176,10 @@ export class PodResolutions {
    * `translated` through it. Returns `undefined` if the names of the address are not known.
    */
   isResolved(address: string, translated: string, patterns: readonly string[]): boolean | undefined {
-    const entries = [...(this.#byAddress.get(address) ?? [])].filter(({ isSaved, wasOpen }) => wasOpen || isSaved);
+    const entries = [...(this.#byAddress.get(address) ?? [])].filter(({ wasOpen }) => wasOpen);
     const destinations = this.#scope.destinationsOf(address);
     if (typeof destinations === "string" || !destinations.includes(translated)) return false;
-    if (entries.some(({ names, wasOpen }) => wasOpen && names.some((name) => matchesDomain(patterns, name))))
-      return true;
+    if (entries.some(({ names }) => names.some((name) => matchesDomain(patterns, name)))) return true;
     if (this.#distrustsUnknown) return false;
     return entries.length > 0 && entries.every(({ lists }) => lists === undefined) ? false : undefined;
   }

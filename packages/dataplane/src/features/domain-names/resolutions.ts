@@ -95,8 +95,7 @@ export class Resolutions {
    */
   adopt(elements: readonly ExpiringElement[], nowMs: number): void {
     const saved = this.#load();
-    for (const [key, entries] of saved)
-      for (const entry of entries) this.#byKey.get(key)?.learn({ ...entry, isSaved: true }, nowMs);
+    for (const [key, entries] of saved) for (const entry of entries) this.#byKey.get(key)?.learn(entry, nowMs);
     for (const { element, timeoutMs } of elements) {
       const [list = "", podAddress = "", address = ""] = element.split(" ");
       const store = this.at(podAddress);

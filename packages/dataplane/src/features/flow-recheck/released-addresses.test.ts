@@ -89,17 +89,6 @@ describe("released addresses", () => {
     assert.deepEqual([flows.tracked, blockedProtocols()], [[BYSTANDER], []]);
   });
 
-  it("ends the denied flows that bypassed a pod's policy while its route was missing", async () => {
-    const unanswered = { ...flow("udp", "10.65.1.9"), status: 8 };
-    const [route] = host.routes.routes({ device: 5 });
-    assert.ok(route);
-    host.routes.dropRoute(route);
-    host.flows.tracked = [TCP, UDP, unanswered];
-    host.routes.emit({ kind: "route-removed", route });
-    await host.advance(5000);
-    assert.deepEqual([host.flows.tracked, host.routes.routes({ device: 5 })], [[TCP, UDP], [route]]);
-  });
-
   it("sweeps a small table within one apply, even if the kernel is slow to walk it", async (t) => {
     const { clock, flows } = host;
     const [list, now] = [flows.flowsOf.bind(flows), clock.monotonicMs.bind(clock)];

@@ -52,6 +52,16 @@ for (const protocol of [6, 17])
       assert.deepEqual(passingFlows(host), [admitted]);
     });
 
+    it("survives restarts that remember only another name of the address, which no rule has allowed", async () => {
+      await dataplane.stop();
+      const never = { names: ["cdn.test"], address: SITE, expiresAtMs: host.clock.nowMs() + 3_600_000, wasOpen: false };
+      host.files.write(resolutionsRecord(StateDir), encodeResolutions([[`calia default/a ${POD}`, [never]]], 0));
+      await start("old.test");
+      await dataplane.stop();
+      await start("old.test");
+      assert.deepEqual(passingFlows(host), [admitted]);
+    });
+
     it("ends if the name was removed from the rule while the agent was down", async () => {
       await dataplane.stop();
       await start("other.test");
@@ -65,6 +75,17 @@ for (const protocol of [6, 17])
       forgetNames();
       await start("other.test");
       assert.deepEqual([passingFlows(host), blocklistElements(host).length], [[], 2]);
+    });
+
+    it("is not released by a later change once the agent has forgotten the removed name", async () => {
+      await host.send(dataplane, allowing("other.test"));
+      await host.advance(1000);
+      await dataplane.stop();
+      forgetNames();
+      await start("other.test");
+      await host.send(dataplane, allowing("other.test", "new.test"));
+      await host.advance(1000);
+      assert.equal(blocklistElements(host).length, 2);
     });
 
     it("is released after a restart if the name is allowed again", async () => {

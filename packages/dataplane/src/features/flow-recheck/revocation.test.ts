@@ -215,6 +215,38 @@ describe("revocation", () => {
       assert.deepEqual(passingFlows(host), [flow(OTHER, A)]);
     });
 
+  describe("with packets that took another route to a pod", () => {
+    const own = { destination: `${A}/32`, device: 5 };
+    const foreign = { destination: `${A}/32`, device: 2, via: "192.168.7.9" };
+    const [allowed, denied] = [flow(FRIEND, A), flow("192.168.7.99", A)];
+    const announce = async (kind: "route" | "route-removed", route: typeof own): Promise<void> => {
+      host.routes.emit({ kind, route });
+      await host.advance(1000);
+    };
+
+    it("ends the denied flows when the pod's route returns", async () => {
+      await announce("route-removed", own);
+      host.flows.tracked = [allowed, denied];
+      await announce("route", own);
+      assert.deepEqual(passingFlows(host), [allowed]);
+    });
+
+    it("ends the denied flows when another program withdraws its route", async () => {
+      await announce("route", foreign);
+      host.flows.tracked = [allowed, denied];
+      await announce("route-removed", foreign);
+      assert.deepEqual(passingFlows(host), [allowed]);
+    });
+
+    it("walks no flows for a route that only comes, or only goes", async () => {
+      const before = walks();
+      await announce("route", own);
+      host.routes.removeLink(5);
+      await announce("route-removed", own);
+      assert.equal(walks(), before);
+    });
+  });
+
   it("walks no flows for a new interface", async () => {
     const before = walks();
     host.routes.setLink(7, "veth7", false);

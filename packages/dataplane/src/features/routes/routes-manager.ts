@@ -8,7 +8,6 @@ import { type LocalWorkload, routedNets, type WorkloadEndpoints } from "../../co
 import type { AddressRemoval, RouteChange } from "../../kernel/interface-monitor.ts";
 import { enabledFamilies } from "../../kernel/kernel-support.ts";
 import type { Kernel } from "../../kernel/kernel.ts";
-import { singleAddress } from "./kernel-route.ts";
 import type { RouteTarget } from "./route-class.ts";
 import { RouteTable } from "./route-table.ts";
 import { StaticNeighbors } from "./static-neighbors.ts";
@@ -109,7 +108,6 @@ export class RoutesManager implements Reconciler {
         table.queueResync();
         context.fail(`list IPv${family} routes`, error);
       }
-    this.#cleanup.onRerouted(context.repair.items.flatMap(({ name }) => singleAddress(name) ?? []));
   }
 
   /** Returns the drift of routes and static neighbors. Writes nothing to the kernel. Throws if a listing fails. */

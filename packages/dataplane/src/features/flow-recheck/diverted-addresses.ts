@@ -1,0 +1,49 @@
+import type { Host } from "../../core/reconciler.ts";
+import { addressesOf } from "../../core/workload-endpoints.ts";
+import type { RouteChange } from "../../kernel/interface-monitor.ts";
+import { singleAddress } from "../routes/kernel-route.ts";
+import { RevocationScope } from "./revocation-scope.ts";
+
+/**
+ * While a local pod's route is missing, or another one takes precedence, packets to the pod leave conntrack entries that
+ * its policy never saw. The pod could answer through them, so its flows are checked when the route is back.
+ */
+export class DivertedAddresses {
+  readonly #host: Pick<Host, "endpoints" | "interfaces">;
+  readonly #isLocal: (address: string) => boolean;
+  /** An address stays for as long as it is local, because several routes can divert it at once. */
+  readonly #diverted = new Set<string>();
+  #scope = new RevocationScope();
+
+  /** @param isLocal Returns true if a local workload has the canonical address. */
+  constructor(host: Pick<Host, "endpoints" | "interfaces">, isLocal: (address: string) => boolean) {
+    this.#host = host;
+    this.#isLocal = isLocal;
+  }
+
+  /** Returns true if the change may have ended a diversion. */
+  onRouteEvent({ kind, route }: RouteChange): boolean {
+    const address = singleAddress(route.destination);
+    if (address === undefined || !this.#isLocal(address)) return false;
+    const leadsToPod = this.#leadsTo(route.device, address);
+    const diverts = kind === "route-removed" ? leadsToPod : !leadsToPod;
+    if (diverts) this.#diverted.add(address);
+    if (diverts || !this.#diverted.has(address)) return false;
+    this.#scope.nets.add(address);
+    return true;
+  }
+
+  /** Returns the flows of the addresses whose route has returned since the last call. */
+  take(): RevocationScope {
+    for (const address of this.#diverted) if (!this.#isLocal(address)) this.#diverted.delete(address);
+    const scope = this.#scope;
+    this.#scope = new RevocationScope();
+    return scope;
+  }
+
+  #leadsTo(device: number | undefined, address: string): boolean {
+    const name = this.#host.interfaces.byIndex(device ?? 0)?.name ?? "";
+    const owner = this.#host.endpoints.ownerOf(name);
+    return owner !== undefined && addressesOf(owner.endpoint).includes(address);
+  }
+}
