@@ -4,7 +4,7 @@ import { containsCidr, parseCidr } from "@bulrush/ip";
 import { openConntrack, openRouteConnection, type Route, type RouteOperation } from "@bulrush/netlink";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import { IPIP_DEVICE, isWorkloadInterface, tunnelDevices } from "../../kernel/interface-names.ts";
-import { singleAddress } from "../routes/kernel-route.ts";
+import { singleAddress } from "../../kernel/single-address.ts";
 import { hasOwnProtocol, isOwnRoute, OWN_PROTOCOL } from "../routes/route-ownership.ts";
 import { MAIN_TABLE } from "../routes/route-table.ts";
 

@@ -1,7 +1,7 @@
 import type { Host } from "../../core/reconciler.ts";
 import { addressesOf } from "../../core/workload-endpoints.ts";
 import type { RouteChange } from "../../kernel/interface-monitor.ts";
-import { singleAddress } from "../routes/kernel-route.ts";
+import { singleAddress } from "../../kernel/single-address.ts";
 import { RevocationScope } from "./revocation-scope.ts";
 
 /**

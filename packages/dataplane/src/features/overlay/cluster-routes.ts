@@ -8,7 +8,7 @@ import type { AddressRemoval, RouteChange } from "../../kernel/interface-monitor
 import { IPIP_DEVICE } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import { transmits } from "../../kernel/uplinks.ts";
-import { singleAddress } from "../routes/kernel-route.ts";
+import { singleAddress } from "../../kernel/single-address.ts";
 import type { Candidate } from "../routes/route-candidates.ts";
 import { NO_INTERFACE, type RouteClass, type RouteTarget } from "../routes/route-class.ts";
 import { BIRD_PROTOCOL, OWN_PROTOCOL } from "../routes/route-ownership.ts";

@@ -6,7 +6,7 @@ import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { RouteAccess } from "../../kernel/kernel.ts";
 import type { PodNetwork } from "../policy/managers/pod-network-manager.ts";
 import { createCidrTest, withoutOverlaps } from "../policy/render/without-overlaps.ts";
-import { singleAddress } from "../routes/kernel-route.ts";
+import { singleAddress } from "../../kernel/single-address.ts";
 import { onLinkSubnets } from "./routed-subnets.ts";
 
 /** The AWS VPC CNI names a pod's veth like Calico does: a prefix and 11 hex digits of a hash of the pod's name. */

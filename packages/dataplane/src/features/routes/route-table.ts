@@ -7,8 +7,9 @@ import type { ApplyContext } from "../../core/reconciler.ts";
 import { isWorkloadInterface } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { RouteAccess } from "../../kernel/kernel.ts";
+import { singleAddress } from "../../kernel/single-address.ts";
 import { InterfaceGrace } from "./interface-grace.ts";
-import { sameRoute, selectorOf, singleAddress, toRoute } from "./kernel-route.ts";
+import { sameRoute, selectorOf, toRoute } from "./kernel-route.ts";
 import {
   destinationOf,
   RouteCandidates,
