@@ -178,16 +178,18 @@ export class OverloadGuard {
       const selector = index.retain(spec.selector);
       if (this.#selectors.has(selector)) index.release(selector);
       else this.#selectors.set(selector, index);
-      const networkSetCost = unselective.includes(selector.text) ? 0 : 1;
+      const countsNetworkSets = spec.kind !== "named-port" || !unselective.includes(selector.text);
       for (const [name, costs] of selector.costs) {
+        const networkSets = countsNetworkSets ? costs.networkSets : 0;
+        const matched = costs.addresses - (countsNetworkSets ? 0 : costs.networkSetAddresses);
         const cost =
           spec.kind === "named-port"
-            ? Math.min(costs.ports, spec.names.size * costs.portsPerName) + networkSetCost * costs.networkSets
+            ? Math.min(costs.ports, spec.names.size * costs.portsPerName) + networkSets
             : costs.addresses;
         const old = sources.get(name) ?? UNUSED;
         const sum = old.sum + cost;
         const largest = Math.max(old.largest, cost);
-        const addresses = Math.max(old.addresses, Math.min(cost, costs.addresses));
+        const addresses = Math.max(old.addresses, Math.min(cost, matched));
         // Only one copy is free with all of its ports, or a few pods with very many ports would earn millions of members.
         const free = largest + (this.#freeCopies(name) - 1) * addresses;
         const excess = Math.max(0, sum - free);

@@ -82,6 +82,8 @@ interface SourceCosts {
   portsPerName: number;
   /** The number of network sets. They add no ports, but matching them takes time. */
   networkSets: number;
+  /** The part of `addresses` that is in network sets. */
+  networkSetAddresses: number;
 }
 
 /** A selector and the IP sets derived from it, which hold either addresses or named ports. */
@@ -318,8 +320,10 @@ export class MemberIndex {
     const costs = getOrInsert(selector.costs, item.source, noCosts);
     const addresses = item.nets.length || 1;
     costs.addresses += sign * addresses;
-    if (item.kind === "network-set") costs.networkSets += sign;
-    else {
+    if (item.kind === "network-set") {
+      costs.networkSets += sign;
+      costs.networkSetAddresses += sign * addresses;
+    } else {
       const portAddresses = item.kind === "host" && item.ports.length === 0 ? 1 : addresses;
       costs.ports += sign * portAddresses * (item.ports.length || 1);
       costs.portsPerName += sign * portAddresses * item.portsPerName;
@@ -343,7 +347,7 @@ function itemCost({ nets, ports }: Contribution): number {
 }
 
 function noCosts(): SourceCosts {
-  return { addresses: 0, ports: 0, portsPerName: 0, networkSets: 0 };
+  return { addresses: 0, ports: 0, portsPerName: 0, networkSets: 0, networkSetAddresses: 0 };
 }
 
 /** The containers of a pod may give the same name to different ports. */

@@ -254,6 +254,9 @@ test("a scoped stream gives the full stream's rules, sets, endpoints and routes 
   assert.deepEqual([...required.difference(seen)], [], "the random sequences did not cover these features");
 });
 
+test("network sets that a scope lacks earn a named port without a selector no free copies", () =>
+  check(2514, (kvs) => kvs));
+
 // Each control still ends every update in the right state, so only the check after each KV can catch it.
 for (const [fault, order] of Object.entries({
   "the order is reversed": (kvs: KV[]) =>
