@@ -26,6 +26,8 @@ export class Resolutions {
   readonly #set: Pick<KernelDomainSet, "write">;
   readonly #byKey = new Map<string, PodResolutions>();
   #byAddress = new Map<string, PodResolutions>();
+  /** All local pods, also those without resolutions. */
+  #pods: readonly ScopedPod[] = [];
   readonly #expiry: Alarm;
   /** True while the expiry alarm does not cover the adopted addresses. */
   #hasUnscheduled = false;
@@ -63,11 +65,16 @@ export class Resolutions {
         store.rematch(nowMs);
       }
     }
-    for (const pod of pods)
-      if (pod.lists.size > 0 && !this.#byKey.has(pod.key))
+    this.#pods = pods;
+    this.#addStores((pod) => pod.lists.size > 0);
+    if (size + this.#byKey.size > 0) this.#scheduleSave();
+  }
+
+  #addStores(needsStore: (pod: ScopedPod) => boolean): void {
+    for (const pod of this.#pods)
+      if (needsStore(pod) && !this.#byKey.has(pod.key))
         this.#byKey.set(pod.key, new PodResolutions(pod, this.#scope, this.#set));
     this.#byAddress = new Map(this.all().flatMap((store) => store.pod.addresses.map((address) => [address, store])));
-    if (size + this.#byKey.size > 0) this.#scheduleSave();
   }
 
   onReport({ bypassed, dropped, observations, replies }: InspectionReport): void {
@@ -95,6 +102,7 @@ export class Resolutions {
    */
   adopt(elements: readonly ExpiringElement[], nowMs: number): void {
     const saved = this.#load();
+    this.#addStores((pod) => (saved.get(pod.key)?.length ?? 0) > 0);
     for (const [key, entries] of saved) for (const entry of entries) this.#byKey.get(key)?.learn(entry, nowMs);
     for (const { element, timeoutMs } of elements) {
       const [list = "", podAddress = "", address = ""] = element.split(" ");

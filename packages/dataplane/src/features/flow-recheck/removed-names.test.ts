@@ -11,7 +11,8 @@ import { encodeResolutions, resolutionsRecord } from "../domain-names/saved-reso
 const [POD, SITE] = ["10.65.0.2", "203.0.113.1"];
 const P = policyId("gnp/names");
 const StateDir = "/state";
-const allowing = (...names: string[]) => policy(P, [], [rule("allow", { dst_domains: names })]);
+const allowing = (...names: string[]) =>
+  policy(P, [], names.length === 0 ? [] : [rule("allow", { dst_domains: names })]);
 
 for (const protocol of [6, 17])
   describe(`a flow of protocol ${protocol} that a domain name admitted`, () => {
@@ -87,17 +88,20 @@ for (const protocol of [6, 17])
       forgetNames();
       await start("other.test");
       assert.deepEqual([passingFlows(host), blocklistElements(host).length], [[], 2]);
-    });
-
-    it("is not released by a later change once the agent has forgotten the removed name", async () => {
-      await host.send(dataplane, allowing("other.test"));
-      await host.advance(1000);
-      await dataplane.stop();
-      forgetNames();
-      await start("other.test");
       await host.send(dataplane, allowing("other.test", "new.test"));
       await host.advance(1000);
+      assert.equal(blocklistElements(host).length, 2, "a later change does not release it either");
+    });
+
+    it("is released if the pod's only rule is removed, the agent restarts, and the rule returns", async () => {
+      await host.send(dataplane, allowing());
+      await host.advance(2000);
+      await dataplane.stop();
+      await start();
       assert.equal(blocklistElements(host).length, 2);
+      await host.send(dataplane, allowing("old.test"));
+      await host.advance(1000);
+      assert.deepEqual(blocklistElements(host), []);
     });
 
     it("is released after a restart if the name is allowed again", async () => {
