@@ -254,6 +254,7 @@ test("a scoped stream gives the full stream's rules, sets, endpoints and routes 
   assert.deepEqual([...required.difference(seen)], [], "the random sequences did not cover these features");
 });
 
+// The short run does not reach this seed. A change to the generator can make it miss the case.
 test("network sets that a scope lacks earn a named port without a selector no free copies", () =>
   check(2514, (kvs) => kvs));
 
