@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
 import type { ChainState, TableState } from "@bulrush/nftables";
 import { chain, layered, rule } from "../../features/policy/render/layer.ts";
-import { inSet, jump, address } from "../../features/policy/render/statements.ts";
+import { inSet, jump, address, match, meta, port } from "../../features/policy/render/statements.ts";
+import { constantSet } from "./constant-set.ts";
 import { DesiredTable } from "./desired-table.ts";
 
 const base = (...targets: readonly string[]): ChainState => ({
@@ -108,6 +109,73 @@ describe("DesiredTable", () => {
     table.renderPending();
     table.renderPending();
     assert.deepEqual(renders, ["a"]);
+  });
+
+  describe("when a chain moves to a new parent", () => {
+    const move = (): void => {
+      register("new-group", "a", "b");
+      unregister("old-group");
+      table.registerBaseChain(base("new-group"));
+      table.renderPending();
+    };
+    const rulesOfA = () => table.state().chains.get("filter-a")?.rules;
+    const applyOldGroup = (): void => {
+      register("b");
+      register("old-group", "a");
+      table.registerBaseChain(base("old-group"));
+      table.renderPending();
+      table.markApplied();
+      renders = [];
+    };
+
+    it("renders only the new chains", () => {
+      register("a", "c");
+      register("c");
+      applyOldGroup();
+      move();
+      assert.deepEqual(renders, ["new-group", "b"]);
+      assert.deepEqual(names(table.state()), ["filter-INPUT", "filter-a", "filter-b", "filter-c", "filter-new-group"]);
+      assert.deepEqual(table.counts(), { chains: 5, rules: 4, sets: 0 });
+    });
+
+    it("uses rules that changed after its old parent did", () => {
+      register("a");
+      applyOldGroup();
+      table.registerBaseChain(base("new-group"));
+      register("a", "b");
+      move();
+      assert.deepEqual(rulesOfA(), chainTo("a", "b").rules);
+    });
+
+    it("uses rules that changed while no map element led to it", () => {
+      register("a");
+      register("b");
+      const toA = { kind: "jump", chain: "filter-a" } as const;
+      table.registerMap({ name: "m", key: ["ifname"], elements: new Map([["cali1", toA]]) });
+      table.registerBaseChain({ ...base(), rules: [rule({ kind: "vmap", key: meta("iifname"), map: "m" })] });
+      table.renderPending();
+      table.setMapElement("m", "cali1", undefined);
+      register("a", "b");
+      table.setMapElement("m", "cali2", toA);
+      table.renderPending();
+      assert.deepEqual(rulesOfA(), chainTo("a", "b").rules);
+    });
+
+    it("keeps the elements of its constant sets", () => {
+      const ports = constantSet("ports", "inet_service", false, ["80", "443"]);
+      table.registerChain("filter-a", () => chain("filter", "a", [rule(match(port("dst"), "==", ports))]));
+      applyOldGroup();
+      move();
+      assert.deepEqual(table.state().sets.get(ports.name)?.elements, new Set(["80", "443"]));
+    });
+
+    it("still reports its failure", () => {
+      const render = () => assert.fail("Invalid rule");
+      table.registerChain("filter-a", render, { object: "policy a", fallback: [] });
+      applyOldGroup();
+      move();
+      assert.equal(table.hasFailed("filter-a"), true);
+    });
   });
 
   it("includes only dirty objects in the difference, and none after markApplied()", () => {

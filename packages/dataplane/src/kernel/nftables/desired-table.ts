@@ -53,6 +53,7 @@ export interface ChainFailure extends ChainGuard {
  *   no cycles.
  * - `#stale` contains the live chains that need rendering.
  * - `#dirty` contains every object that may differ from the applied state.
+ * - `#released` contains only chains that would render to the same rules again.
  */
 export class DesiredTable {
   readonly family: TableFamily;
@@ -75,6 +76,11 @@ export class DesiredTable {
   readonly #roots = new Set<ObjectKey>();
   readonly #referenceCounts = new Map<ObjectKey, number>();
   readonly #rendered = new Map<ObjectKey, Rendered>();
+  /**
+   * The chains that stopped being live since the last {@link renderPending} ended. Many return at once: when a policy is
+   * added or removed, the others of its group move to a new group chain.
+   */
+  readonly #released = new Map<ObjectKey, Rendered>();
   /** Totals over `#rendered` and the live sets. */
   readonly #counts = { chains: 0, rules: 0, sets: 0 };
   readonly #stale = new Set<ObjectKey>();
@@ -120,6 +126,7 @@ export class DesiredTable {
     const key = chainKey(name);
     setOrDelete(this.#guards, key, guard);
     if (this.#isLive(key)) this.#stale.add(key);
+    this.#released.delete(key);
     this.#renderers.set(key, () => {
       const state = supportedChain(render(), this.family, this.missingFeatures);
       // Compile each rule now, so that an error can be attributed to the chain.
@@ -245,6 +252,7 @@ export class DesiredTable {
       this.#stale.delete(key);
       if (this.#isLive(key)) this.#setRendered(key, this.#render(key));
     }
+    this.#released.clear();
   }
 
   #render(key: ObjectKey): Rendered {
@@ -253,6 +261,11 @@ export class DesiredTable {
     if (render === undefined) {
       const guard = must(this.guardMissingChain(nameOf(key)), `${key}, which a live chain refers to,`);
       return this.#fallBack(key, guard, "An endpoint refers to it, but its rules were not received");
+    }
+    const released = this.#released.get(key);
+    if (released !== undefined) {
+      this.#defineConstantSets(released.state);
+      return released;
     }
     try {
       return render();
@@ -395,10 +408,11 @@ export class DesiredTable {
   #release(key: ObjectKey): void {
     if (addCount(this.#referenceCounts, key, -1) > 0) return;
     if (key.startsWith("set ")) this.#counts.sets--;
-    this.#failures.delete(key);
+    const hasFailed = this.#failures.delete(key);
     if (this.#constantSets.delete(key)) this.#sets.delete(key);
     this.#dirty.add(key);
     const rendered = this.#rendered.get(key);
+    if (rendered !== undefined && !hasFailed && !this.#stale.has(key)) this.#released.set(key, rendered);
     this.#rendered.delete(key);
     this.#count(rendered, -1);
     for (const target of rendered?.references ?? this.#mapTargets(key)) this.#release(target);
