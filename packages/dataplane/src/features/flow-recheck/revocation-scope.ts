@@ -8,7 +8,7 @@ export const MAX_CHANGES = 50_000;
 export class RevocationScope {
   /** The addresses and CIDRs whose flows must be checked before the messages are acknowledged. */
   readonly nets: Set<string> = new Set();
-  /** The addresses of pods that came, went or were relabeled elsewhere. Their flows can wait for a paced sweep. */
+  /** The canonical addresses of pods that came, went or were relabeled elsewhere. Their flows can wait for a sweep. */
   readonly peers: Set<string> = new Set();
   #isEverything = false;
 
@@ -41,7 +41,7 @@ export class RevocationScope {
   /** Returns a function that tests whether a flow is in scope. Later changes do not affect it. */
   matcher(): (flow: ConntrackFlow) => boolean {
     if (this.#isEverything) return () => true;
-    const contains = addressMatcher([...this.nets, ...this.peers]);
+    const contains = addressMatcher(this.nets, this.peers);
     // Pre-DNAT policy sees the original destination, and all other policy sees the translated one.
     return ({ original, reply }) =>
       contains(original.source) || contains(reply.source) || contains(original.destination);
@@ -54,9 +54,12 @@ export class RevocationScope {
   }
 }
 
-/** Returns a function that tests whether a canonical address is in one of `nets`, which are addresses or CIDRs. */
-function addressMatcher(nets: readonly string[]): (address: string) => boolean {
-  const hosts = new Set<string>();
+/**
+ * Returns a function that tests whether a canonical address is in one of `nets`, which are addresses or CIDRs, or among
+ * the canonical `addresses`.
+ */
+function addressMatcher(nets: ReadonlySet<string>, addresses: ReadonlySet<string>): (address: string) => boolean {
+  const hosts = new Set(addresses);
   const ranges = new CidrTrie<true>();
   for (const net of nets) {
     const cidr = parseCidr(net);
