@@ -1,8 +1,11 @@
 import { CidrTrie, formatAddress, isHostCidr, parseAddress, parseCidr } from "@bulrush/ip";
 import type { ConntrackFlow } from "@bulrush/netlink";
 
-/** Maximum number of changed addresses to remember. Beyond it, every flow is in scope. */
-export const MAX_CHANGES = 50_000;
+/**
+ * Maximum number of changed addresses to remember. Beyond it, every flow is in scope. Remembering all addresses of a
+ * large network set would delay the transaction that programs them, and every change that waits behind it.
+ */
+export const MAX_CHANGES = 10_000;
 
 /** The flows whose verdict some messages may have changed. */
 export class RevocationScope {
