@@ -39,10 +39,10 @@ export function decideAction(flow: ConntrackFlow, evaluator: FlowEvaluator): Flo
 }
 
 /**
- * Removes the mark that says that a domain name rule once admitted a flow. It is enough to keep a flow whose name the
- * agent has forgotten, but not to release one that may have been denied for its name.
+ * Returns a blocked flow as it must be evaluated. Its mark says that a domain name rule once admitted it. That is enough
+ * to keep a flow whose name the agent has forgotten, but not to release one that policy has denied since.
  */
-export function withoutMark(flow: ConntrackFlow): ConntrackFlow {
+export function asBlocked(flow: ConntrackFlow): ConntrackFlow {
   return { ...flow, mark: 0 };
 }
 

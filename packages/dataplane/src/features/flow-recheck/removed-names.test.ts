@@ -63,16 +63,15 @@ for (const protocol of [6, 17])
       assert.deepEqual(passingFlows(host), [admitted]);
     });
 
-    it("is released when a Deny goes again, although its name was forgotten before", async () => {
+    it("is not released by a rule for another name, although its own name was forgotten", async () => {
       await dataplane.stop();
       forgetNames();
       await start("old.test");
-      await host.send(dataplane, policy(P, [], [rule("deny"), rule("allow", { dst_domains: ["old.test"] })]));
-      await host.advance(1000);
-      assert.equal(blocklistElements(host).length, 2);
-      await host.send(dataplane, allowing("old.test"));
-      await host.advance(1000);
-      assert.deepEqual(blocklistElements(host), []);
+      await host.send(dataplane, allowing());
+      await host.advance(2000);
+      await host.send(dataplane, allowing("other.test"));
+      await host.advance(2000);
+      assert.deepEqual([passingFlows(host), blocklistElements(host).length], [[], 2]);
     });
 
     it("ends if the name was removed from the rule while the agent was down", async () => {
