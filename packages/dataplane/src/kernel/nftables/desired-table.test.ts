@@ -169,6 +169,15 @@ describe("DesiredTable", () => {
       assert.deepEqual(table.state().sets.get(ports.name)?.elements, new Set(["80", "443"]));
     });
 
+    it("keeps no rules of a chain that stayed unreachable", () => {
+      register("a");
+      applyOldGroup();
+      table.registerBaseChain(base());
+      table.renderPending();
+      move();
+      assert.deepEqual(renders, ["new-group", "a", "b"]);
+    });
+
     it("still reports its failure", () => {
       const render = () => assert.fail("Invalid rule");
       table.registerChain("filter-a", render, { object: "policy a", fallback: [] });

@@ -121,7 +121,10 @@ export class DesiredTable {
     if (this.#roots.delete(key)) this.#release(key);
   }
 
-  /** Adds or replaces a regular chain. {@link renderPending} calls `render`, but only if the chain is reachable. */
+  /**
+   * Adds or replaces a regular chain. {@link renderPending} calls `render`, but only if the chain is reachable. Register
+   * the chain again whenever `render` would return other rules, even while it is unreachable.
+   */
   registerChain(name: string, render: () => ChainState, guard?: ChainGuard): void {
     const key = chainKey(name);
     setOrDelete(this.#guards, key, guard);
@@ -408,11 +411,12 @@ export class DesiredTable {
   #release(key: ObjectKey): void {
     if (addCount(this.#referenceCounts, key, -1) > 0) return;
     if (key.startsWith("set ")) this.#counts.sets--;
-    const hasFailed = this.#failures.delete(key);
+    const isReusable = !this.#failures.has(key) && !this.#stale.has(key);
+    this.#failures.delete(key);
     if (this.#constantSets.delete(key)) this.#sets.delete(key);
     this.#dirty.add(key);
     const rendered = this.#rendered.get(key);
-    if (rendered !== undefined && !hasFailed && !this.#stale.has(key)) this.#released.set(key, rendered);
+    if (rendered !== undefined && isReusable) this.#released.set(key, rendered);
     this.#rendered.delete(key);
     this.#count(rendered, -1);
     for (const target of rendered?.references ?? this.#mapTargets(key)) this.#release(target);
