@@ -28,9 +28,17 @@ export class DivertedAddresses {
     const leadsToPod = this.#leadsTo(route.device, address);
     const diverts = kind === "route-removed" ? leadsToPod : !leadsToPod;
     if (diverts) this.#diverted.add(address);
-    if (diverts || !this.#diverted.has(address)) return false;
+    if (diverts) return false;
+    // Another program's route can be older than the agent or the pod, so its removal counts even if its arrival did not.
+    const isForeignRemoval = kind === "route-removed" && !this.#isGone(route.device);
+    if (!isForeignRemoval && !this.#diverted.has(address)) return false;
     this.#scope.nets.add(address);
     return true;
+  }
+
+  /** Any route may have left and returned while notifications were lost. */
+  onEventsLost(): void {
+    this.#scope.includeEverything();
   }
 
   /** Returns the flows of the addresses whose route has returned since the last call. */
@@ -39,6 +47,11 @@ export class DivertedAddresses {
     const scope = this.#scope;
     this.#scope = new RevocationScope();
     return scope;
+  }
+
+  /** The kernel can announce the removal of a deleted pod's route after that of its interface. */
+  #isGone(device: number | undefined): boolean {
+    return device !== undefined && this.#host.interfaces.byIndex(device) === undefined;
   }
 
   #leadsTo(device: number | undefined, address: string): boolean {

@@ -17,6 +17,7 @@ import {
   tier,
   workload,
 } from "../../testing/messages.ts";
+import { MAX_CHANGES } from "./revocation-scope.ts";
 
 const [A, B] = ["10.65.0.2", "10.65.0.3"];
 const [FRIEND, OTHER] = ["192.168.7.2", "192.168.7.3"];
@@ -238,6 +239,19 @@ describe("revocation", () => {
       assert.deepEqual(passingFlows(host), [allowed]);
     });
 
+    it("ends the denied flows when a route is withdrawn that is older than the pod", async () => {
+      host.flows.tracked = [allowed, denied];
+      await announce("route-removed", foreign);
+      assert.deepEqual(passingFlows(host), [allowed]);
+    });
+
+    it("ends the denied flows when the kernel has dropped the routes' notifications", async () => {
+      host.flows.tracked = [allowed, denied];
+      host.routes.dropNotifications();
+      await host.advance(1000);
+      assert.deepEqual(passingFlows(host), [allowed]);
+    });
+
     it("walks no flows for a route that only comes, or only goes", async () => {
       const before = walks();
       await announce("route", own);
@@ -246,6 +260,16 @@ describe("revocation", () => {
       assert.equal(walks(), before);
     });
   });
+
+  for (const parts of [1, 2])
+    it(`revokes a connection among more changes than it remembers, in ${parts} message(s)`, async () => {
+      const added = (part: number) =>
+        Array.from({ length: MAX_CHANGES / parts }, (_, i) => `172.${16 + part}.${i >> 8}.${i & 255}/32`);
+      const rest = parts === 2 ? [ipSetDelta("friends", added(1), [])] : [];
+      host.flows.tracked = [flow(FRIEND, A), flow(OTHER, A)];
+      await change(ipSetDelta("friends", added(0), [`${FRIEND}/32`]), ...rest);
+      assert.deepEqual(passingFlows(host), [flow(OTHER, A)]);
+    });
 
   it("walks no flows for a new interface", async () => {
     const before = walks();
