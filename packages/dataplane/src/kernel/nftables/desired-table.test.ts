@@ -151,7 +151,7 @@ describe("DesiredTable", () => {
       register("a");
       register("b");
       const toA = { kind: "jump", chain: "filter-a" } as const;
-      table.registerMap({ name: "m", key: ["ifname"], elements: new Map([["cali1", toA]]) });
+      table.registerMap({ name: "m", key: "ifname", elements: new Map([["cali1", toA]]) });
       table.registerBaseChain({ ...base(), rules: [rule({ kind: "vmap", key: meta("iifname"), map: "m" })] });
       table.renderPending();
       table.setMapElement("m", "cali1", undefined);
