@@ -230,29 +230,37 @@ function defineTests(): void {
     await assertVerdicts([...everyPath(() => true), ...hostProcesses(true)]);
   });
 
-  test("the recheck after a repair ends denied connections and preserves allowed ones", async (t) => {
-    const allowed: Connection[] = [];
-    const denied: Connection[] = [];
-    t.after(() => {
-      for (const connection of [...allowed, ...denied]) connection[Symbol.dispose]();
-    });
-    for (const backend of [CALI.server, REMOTE, NODE])
-      for (const family of FAMILIES) {
-        allowed.push(await stream(backend, family, STREAM_ALLOWED));
-        denied.push(await stream(backend, family, STREAM_DENIED));
+  for (const [cause, terminateDeniedConnections] of [
+    ["the recheck after a repair", false],
+    ["revocation", true],
+  ] as const)
+    test(`${cause} ends denied connections and preserves allowed ones`, async (t) => {
+      configure([], { terminateDeniedConnections });
+      await waitForPodPolicies(false);
+      const allowed: Connection[] = [];
+      const denied: Connection[] = [];
+      t.after(() => {
+        for (const connection of [...allowed, ...denied]) connection[Symbol.dispose]();
+      });
+      for (const backend of [CALI.server, REMOTE, NODE])
+        for (const family of FAMILIES) {
+          allowed.push(await stream(backend, family, STREAM_ALLOWED));
+          denied.push(await stream(backend, family, STREAM_DENIED));
+        }
+      const tracked = (port: number): number =>
+        trackedFlows().filter(({ reply, tcp }) => reply.sourcePort === port && tcp?.isClosed === false).length;
+      configure(POD_POLICIES, { terminateDeniedConnections });
+      await waitForPodPolicies(true);
+      if (!terminateDeniedConnections) {
+        for (const connection of [...allowed, ...denied]) connection.exchange();
+        lab.shell(NODE, "nft 'flush chain ip calico filter-POSTROUTING; flush chain ip6 calico filter-POSTROUTING'");
       }
-    const tracked = (port: number): number =>
-      trackedFlows().filter(({ reply, tcp }) => reply.sourcePort === port && tcp?.isClosed === false).length;
-    configure(POD_POLICIES);
-    await waitForPodPolicies(true);
-    for (const connection of [...allowed, ...denied]) connection.exchange();
 
-    lab.shell(NODE, "nft 'flush chain ip calico filter-POSTROUTING; flush chain ip6 calico filter-POSTROUTING'");
-    await lab.waitForAgent(NODE, "the denied flows are deleted", () => tracked(STREAM_DENIED) === 0);
-    assert.equal(tracked(STREAM_ALLOWED), allowed.length);
-    for (const connection of allowed) connection.exchange();
-    for (const connection of denied) connection.assertReset();
-  });
+      await lab.waitForAgent(NODE, "the denied flows are deleted", () => tracked(STREAM_DENIED) === 0);
+      assert.equal(tracked(STREAM_ALLOWED), allowed.length);
+      for (const connection of allowed) connection.exchange();
+      for (const connection of denied) connection.assertReset();
+    });
 
   test("a host endpoint applies its forward policy to relayed traffic, and its other policy to the host", async () => {
     const policy = (name: string, spec: object): Resource =>
