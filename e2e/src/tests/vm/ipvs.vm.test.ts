@@ -256,7 +256,11 @@ function defineTests(): void {
         lab.shell(NODE, "nft 'flush chain ip calico filter-POSTROUTING; flush chain ip6 calico filter-POSTROUTING'");
       }
 
-      await lab.waitForAgent(NODE, "the denied flows are deleted", () => tracked(STREAM_DENIED) === 0);
+      const lists = (table: string, set: string): boolean =>
+        lab.shell(NODE, `nft list set ${table} calico-blocklist ${set} 2>&1 || true`).includes(` . ${STREAM_DENIED}`);
+      await lab.waitForAgent(NODE, "the denied flows are blocked, and no longer held", () =>
+        ["ip", "ip6"].every((table) => lists(table, "blocked-flows") && !lists(table, "held-flows")),
+      );
       assert.equal(tracked(STREAM_ALLOWED), allowed.length);
       for (const connection of allowed) connection.exchange();
       for (const connection of denied) connection.assertReset();
