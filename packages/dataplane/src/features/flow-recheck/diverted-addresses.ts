@@ -27,9 +27,11 @@ export class DivertedAddresses {
     if (address === undefined || !this.#isLocal(address)) return false;
     const leadsToPod = this.#leadsTo(route.device, address);
     const diverts = kind === "route-removed" ? leadsToPod : !leadsToPod;
-    if (diverts) this.#diverted.add(address);
-    if (diverts) return false;
-    // Another program's route can be older than the agent or the pod, so its removal counts even if its arrival did not.
+    if (diverts) {
+      this.#diverted.add(address);
+      return false;
+    }
+    // Another program's route can be older than the agent or the pod. `#diverted` then lacks the address.
     const isForeignRemoval = kind === "route-removed" && !this.#isGone(route.device);
     if (!isForeignRemoval && !this.#diverted.has(address)) return false;
     this.#scope.nets.add(address);
