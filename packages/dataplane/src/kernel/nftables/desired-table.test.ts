@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
+import { must } from "@bulrush/base";
 import type { ChainState, TableState } from "@bulrush/nftables";
 import { chain, layered, rule } from "../../features/policy/render/layer.ts";
 import { inSet, jump, address, match, meta, port } from "../../features/policy/render/statements.ts";
@@ -167,6 +168,29 @@ describe("DesiredTable", () => {
       applyOldGroup();
       move();
       assert.deepEqual(table.state().sets.get(ports.name)?.elements, new Set(["80", "443"]));
+    });
+
+    it("does not fill its constant sets again", (t) => {
+      const ports = constantSet("ports", "inet_service", false, ["80", "443"]);
+      table.registerChain("filter-a", () => chain("filter", "a", [rule(match(port("dst"), "==", ports))]));
+      applyOldGroup();
+      const replace = t.mock.method(must(table.liveSet(ports.name), "the set"), "replace");
+      move();
+      assert.equal(replace.mock.callCount(), 0);
+    });
+
+    it("writes its constant sets again if it stayed unreachable", () => {
+      const ports = constantSet("ports", "inet_service", false, ["80", "443"]);
+      table.registerChain("filter-a", () => chain("filter", "a", [rule(match(port("dst"), "==", ports))]));
+      applyOldGroup();
+      const original = table.liveSet(ports.name);
+      table.registerBaseChain(base());
+      table.renderPending();
+      assert.deepEqual([...(table.difference()?.current.sets.keys() ?? [])], [ports.name]);
+      table.markApplied();
+      move();
+      assert.notEqual(table.liveSet(ports.name), original);
+      assert.deepEqual(table.difference()?.desired.sets.get(ports.name)?.elements, new Set(["80", "443"]));
     });
 
     it("keeps no rules of a chain that stayed unreachable", () => {

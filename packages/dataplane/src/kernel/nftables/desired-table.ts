@@ -81,6 +81,8 @@ export class DesiredTable {
    * added or removed, the others of its group move to a new group chain.
    */
   readonly #released = new Map<ObjectKey, Rendered>();
+  /** The constant sets that stopped being live in that time. They stay defined, because filling a large one is slow. */
+  readonly #releasedSets = new Set<ObjectKey>();
   /** Totals over `#rendered` and the live sets. */
   readonly #counts = { chains: 0, rules: 0, sets: 0 };
   readonly #stale = new Set<ObjectKey>();
@@ -255,7 +257,17 @@ export class DesiredTable {
       this.#stale.delete(key);
       if (this.#isLive(key)) this.#setRendered(key, this.#render(key));
     }
+    this.#forgetReleased();
+  }
+
+  #forgetReleased(): void {
     this.#released.clear();
+    for (const key of this.#releasedSets) {
+      if (this.#isLive(key)) continue;
+      this.#constantSets.delete(key);
+      this.#sets.delete(key);
+    }
+    this.#releasedSets.clear();
   }
 
   #render(key: ObjectKey): Rendered {
@@ -266,10 +278,7 @@ export class DesiredTable {
       return this.#fallBack(key, guard, "An endpoint refers to it, but its rules were not received");
     }
     const released = this.#released.get(key);
-    if (released !== undefined) {
-      this.#defineConstantSets(released.state);
-      return released;
-    }
+    if (released !== undefined) return released;
     try {
       return render();
     } catch (error) {
@@ -413,7 +422,7 @@ export class DesiredTable {
     if (key.startsWith("set ")) this.#counts.sets--;
     const isReusable = !this.#failures.has(key) && !this.#stale.has(key);
     this.#failures.delete(key);
-    if (this.#constantSets.delete(key)) this.#sets.delete(key);
+    if (this.#constantSets.has(key)) this.#releasedSets.add(key);
     this.#dirty.add(key);
     const rendered = this.#rendered.get(key);
     if (rendered !== undefined && isReusable) this.#released.set(key, rendered);
