@@ -51,7 +51,7 @@ async function runBootSuite(): Promise<number> {
   // The test runs in a namespace without network access, so it must find these in the cache.
   await nfpmBinary();
   await debianDisk(await guestKernel());
-  progress("Testing the packages under systemd. Without KVM, this takes several minutes.");
+  progress("Testing the packages under systemd. Without KVM, this takes about 45 minutes.");
   const run = execa({ cwd: REPOSITORY, stdio: "inherit", reject: false });
   return (await run(process.execPath, [...RUNNER, "--suite", "boot"])).exitCode ?? 1;
 }
