@@ -1,3 +1,4 @@
+import { getOrInsert } from "@bulrush/base";
 import type { Host } from "../../core/reconciler.ts";
 import { addressesOf } from "../../core/workload-endpoints.ts";
 import type { RouteChange } from "../../kernel/interface-monitor.ts";
@@ -11,8 +12,11 @@ import { RevocationScope } from "./revocation-scope.ts";
 export class DivertedAddresses {
   readonly #host: Pick<Host, "endpoints" | "interfaces">;
   readonly #isLocal: (address: string) => boolean;
-  /** An address stays for as long as it is local, because several routes can divert it at once. */
-  readonly #diverted = new Set<string>();
+  /**
+   * For each address, the names of the interfaces that other routes have led it to. An address stays for as long as it
+   * is local, because several routes can divert it at once.
+   */
+  readonly #diverted = new Map<string, Set<string>>();
   #scope = new RevocationScope();
 
   /** @param isLocal Returns true if a local workload has the canonical address. */
@@ -25,10 +29,12 @@ export class DivertedAddresses {
   onRouteEvent({ kind, route }: RouteChange): boolean {
     const address = singleAddress(route.destination);
     if (address === undefined || !this.#isLocal(address)) return false;
-    const leadsToPod = this.#leadsTo(route.device, address);
+    const interfaceName = this.#host.interfaces.byIndex(route.device ?? 0)?.name ?? "";
+    const leadsToPod = this.#leadsTo(interfaceName, address);
     const diverts = kind === "route-removed" ? leadsToPod : !leadsToPod;
     if (diverts) {
-      this.#diverted.add(address);
+      const interfaceNames = getOrInsert(this.#diverted, address, () => new Set());
+      if (!leadsToPod) interfaceNames.add(interfaceName);
       return false;
     }
     // Another program's route can be older than the agent or the pod. `#diverted` then lacks the address.
@@ -38,6 +44,15 @@ export class DivertedAddresses {
     return true;
   }
 
+  /** The kernel does not announce that it removes the IPv4 routes of an interface that goes down or is deleted. */
+  onInterfaceEvent(name: string): void {
+    for (const [address, interfaceNames] of this.#diverted) {
+      // A new pod's route can arrive before its endpoint does.
+      const mayHaveDiverted = interfaceNames.has(name) && !this.#leadsTo(name, address);
+      if (mayHaveDiverted) this.#scope.nets.add(address);
+    }
+  }
+
   /** Any route may have left and returned while notifications were lost. */
   onEventsLost(): void {
     this.#scope.includeEverything();
@@ -45,7 +60,7 @@ export class DivertedAddresses {
 
   /** Returns the flows of the addresses whose route has returned since the last call. */
   take(): RevocationScope {
-    for (const address of this.#diverted) if (!this.#isLocal(address)) this.#diverted.delete(address);
+    for (const address of this.#diverted.keys()) if (!this.#isLocal(address)) this.#diverted.delete(address);
     const scope = this.#scope;
     this.#scope = new RevocationScope();
     return scope;
@@ -56,9 +71,8 @@ export class DivertedAddresses {
     return device !== undefined && this.#host.interfaces.byIndex(device) === undefined;
   }
 
-  #leadsTo(device: number | undefined, address: string): boolean {
-    const name = this.#host.interfaces.byIndex(device ?? 0)?.name ?? "";
-    const owner = this.#host.endpoints.ownerOf(name);
+  #leadsTo(interfaceName: string, address: string): boolean {
+    const owner = this.#host.endpoints.ownerOf(interfaceName);
     return owner !== undefined && addressesOf(owner.endpoint).includes(address);
   }
 }

@@ -245,6 +245,28 @@ describe("revocation", () => {
       assert.deepEqual(passingFlows(host), [allowed]);
     });
 
+    for (const [end, leave] of [
+      ["goes down", () => host.routes.setLink(9, "tun0", false)],
+      ["is deleted", () => host.routes.removeLink(9)],
+    ] as const)
+      it(`ends the denied flows when the device of another program's route ${end}`, async () => {
+        host.routes.setLink(9, "tun0");
+        await announce("route", { ...own, device: 9 });
+        host.flows.tracked = [allowed, denied];
+        leave();
+        await host.advance(1000);
+        assert.deepEqual(passingFlows(host), [allowed]);
+      });
+
+    it("walks no flows for a device that diverts nothing", async () => {
+      host.routes.setLink(9, "tun0");
+      await announce("route", foreign);
+      const before = walks();
+      host.routes.removeLink(9);
+      await host.advance(1000);
+      assert.equal(walks(), before);
+    });
+
     it("ends the denied flows when the kernel has dropped the routes' notifications", async () => {
       host.flows.tracked = [allowed, denied];
       host.routes.dropNotifications();
