@@ -39,8 +39,8 @@ export function decideAction(flow: ConntrackFlow, evaluator: FlowEvaluator): Flo
 }
 
 /**
- * Returns a blocked flow as it must be evaluated. Its mark says that a domain name rule once admitted it. That is enough
- * to keep a flow whose name the agent has forgotten, but not to release one that policy has denied since.
+ * Returns a blocked flow without its mark, which says that a domain name rule once admitted it. That is enough to
+ * keep a flow whose name the agent has forgotten, but not to release one that policy has denied since.
  */
 export function asBlocked(flow: ConntrackFlow): ConntrackFlow {
   return { ...flow, mark: 0 };

@@ -53,7 +53,7 @@ export interface ChainFailure extends ChainGuard {
  *   no cycles.
  * - `#stale` contains the live chains that need rendering.
  * - `#dirty` contains every object that may differ from the applied state.
- * - `#released` contains only chains that would render to the same rules again.
+ * - `#released` contains only chains that would render to the same rules again. Their constant sets are still defined.
  */
 export class DesiredTable {
   readonly family: TableFamily;
@@ -81,7 +81,7 @@ export class DesiredTable {
    * added or removed, the others of its group move to a new group chain.
    */
   readonly #released = new Map<ObjectKey, Rendered>();
-  /** The constant sets that stopped being live in that time. They stay defined, because filling a large one is slow. */
+  /** The constant sets that stopped being live since the last {@link renderPending} ended. Refilling one is slow. */
   readonly #releasedSets = new Set<ObjectKey>();
   /** Totals over `#rendered` and the live sets. */
   readonly #counts = { chains: 0, rules: 0, sets: 0 };
