@@ -44,10 +44,13 @@ export class DivertedAddresses {
     return true;
   }
 
-  /** The kernel does not announce that it removes the IPv4 routes of an interface that goes down or is deleted. */
+  /**
+   * Any change of an interface may have ended its diversions. When it goes down, is deleted or loses its last IPv4
+   * address, the kernel removes its IPv4 routes without a notification.
+   */
   onInterfaceEvent(name: string): void {
     for (const [address, interfaceNames] of this.#diverted) {
-      // A new pod's route can arrive before its endpoint does.
+      // When a new pod reuses an address, its own route counts as another program's until its endpoint arrives.
       const mayHaveDiverted = interfaceNames.has(name) && !this.#leadsTo(name, address);
       if (mayHaveDiverted) this.#scope.nets.add(address);
     }
