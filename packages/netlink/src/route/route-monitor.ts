@@ -2,12 +2,14 @@ import type { InterfaceAddress } from "./address.ts";
 import type { Link } from "./link.ts";
 import type { Neighbor } from "./neighbor.ts";
 import type { Route } from "./route.ts";
+import type { RuleChange } from "./rule.ts";
 
 /** An rtnetlink notification. It carries the object's new state, or its last state for a removal. */
 export type RouteEvent =
   | { readonly kind: "link" | "link-removed"; readonly link: Link }
   | { readonly kind: "address" | "address-removed"; readonly address: InterfaceAddress }
   | { readonly kind: "route" | "route-removed"; readonly route: Route }
+  | { readonly kind: "rule"; readonly rule: RuleChange }
   | { readonly kind: "neighbor" | "neighbor-removed"; readonly neighbor: Neighbor };
 
 /**

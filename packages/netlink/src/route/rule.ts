@@ -13,3 +13,13 @@ export interface RoutingRule {
   /** Identifies the program that added the rule (RTPROT_*). Defaults to 0, unspecified. */
   readonly protocol?: number;
 }
+
+/** What a routing rule of any kind that was added or removed applies to. */
+export interface RuleChange {
+  /** Canonical CIDR. It has prefix length 0 if the rule has no such condition, or is inverted. */
+  readonly destination: string;
+  /** Like `destination`. */
+  readonly source: string;
+  /** The table that the rule looks up, or 0 if it has another action. */
+  readonly table: number;
+}

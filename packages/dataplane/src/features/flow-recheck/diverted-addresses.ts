@@ -1,22 +1,33 @@
-import { getOrInsert } from "@bulrush/base";
-import type { Host } from "../../core/reconciler.ts";
-import { addressesOf } from "../../core/workload-endpoints.ts";
+import { memoizeByIdentity, must } from "@bulrush/base";
+import { containsCidr, parseCidr } from "@bulrush/ip";
+import type { Route, RuleChange } from "@bulrush/netlink";
+import type { DataplaneWorkloadEndpoint } from "@bulrush/proto";
+import type { ApplyContext, Host } from "../../core/reconciler.ts";
+import { addressesOf, type LocalWorkload } from "../../core/workload-endpoints.ts";
 import type { RouteChange } from "../../kernel/interface-monitor.ts";
 import { singleAddress } from "../../kernel/single-address.ts";
+import { MAIN_TABLE } from "../routes/route-table.ts";
+import { DeviceRoutes } from "./device-routes.ts";
 import { RevocationScope } from "./revocation-scope.ts";
+
+const parsedAddressesOf = memoizeByIdentity((endpoint: DataplaneWorkloadEndpoint) =>
+  addressesOf(endpoint).map((address) => ({ address, cidr: must(parseCidr(address), address) })),
+);
 
 /**
  * While a local pod's route is missing, or another one takes precedence, packets to the pod leave conntrack entries that
- * its policy never saw. The pod could answer through them, so its flows are checked when the route is back.
+ * its policy never saw. The pod could answer through them, so its flows are checked when the route may be back.
  */
 export class DivertedAddresses {
   readonly #host: Pick<Host, "endpoints" | "interfaces">;
   readonly #isLocal: (address: string) => boolean;
   /**
-   * For each address, the names of the interfaces that other routes have led it to. An address stays for as long as it
-   * is local, because several routes can divert it at once.
+   * The addresses that have lost their route, or gained another one. An address stays for as long as it is local, because
+   * several routes can divert it at once.
    */
-  readonly #diverted = new Map<string, Set<string>>();
+  readonly #diverted = new Set<string>();
+  readonly #routes = new DeviceRoutes();
+  #needsListing = true;
   #scope = new RevocationScope();
 
   /** @param isLocal Returns true if a local workload has the canonical address. */
@@ -25,16 +36,70 @@ export class DivertedAddresses {
     this.#isLocal = isLocal;
   }
 
+  /** Lists the routes whose notifications were not seen, once the host has a pod. Call it before flows are checked. */
+  listRoutes(context: ApplyContext): void {
+    if (!this.#needsListing) return;
+    const [firstPod] = this.#host.endpoints.all();
+    if (firstPod === undefined) return;
+    try {
+      for (const route of context.kernel.routes.routes({ family: 4, table: "all" })) this.#routes.add(route);
+      this.#needsListing = false;
+    } catch (error) {
+      context.fail("list the routes of all tables", error);
+    }
+  }
+
   /** Returns true if the change may have ended a diversion. */
-  onRouteEvent({ kind, route }: RouteChange): boolean {
+  onRouteEvent(event: RouteChange): boolean {
+    const { kind, route } = event;
+    if (kind === "route") this.#routes.add(route);
+    else this.#routes.remove(route);
     const address = singleAddress(route.destination);
-    if (address === undefined || !this.#isLocal(address)) return false;
-    const interfaceName = this.#host.interfaces.byIndex(route.device ?? 0)?.name ?? "";
-    const leadsToPod = this.#leadsTo(interfaceName, address);
+    if (address !== undefined) return this.#onHostRoute(address, event);
+    // An addition counts too, because it can replace or override the route that diverts.
+    return this.#include(route.destination, this.#podsExposedTo(route));
+  }
+
+  /** Returns true if the change may have ended a diversion. */
+  onRuleEvent({ destination, source, table }: RuleChange): boolean {
+    // Plugins such as the Amazon VPC CNI add and remove two such rules with each pod.
+    const isFromPod = singleAddress(source) !== undefined;
+    const isToPod = table === MAIN_TABLE && singleAddress(destination) !== undefined;
+    return !isFromPod && !isToPod && this.#include(destination, this.#host.endpoints.all());
+  }
+
+  /** Any change of an interface may have removed its routes. A short outage does not show in its debounced state. */
+  onInterfaceEvent(name: string): void {
+    const { interfaces } = this.#host;
+    const link = interfaces.get(name);
+    if (link !== undefined) return this.#includeDivertedBy(link.index);
+    for (const device of this.#routes.devices()) {
+      if (!this.#isGone(device)) continue;
+      this.#includeDivertedBy(device);
+      this.#routes.forget(device);
+    }
+  }
+
+  /** Any route may have left and returned while notifications were lost. */
+  onEventsLost(): void {
+    this.#needsListing = true;
+    this.#scope.includeEverything();
+  }
+
+  /** Returns the flows of the addresses whose route may have returned since the last call. */
+  take(): RevocationScope {
+    for (const address of this.#diverted) if (!this.#isLocal(address)) this.#diverted.delete(address);
+    const scope = this.#scope;
+    this.#scope = new RevocationScope();
+    return scope;
+  }
+
+  #onHostRoute(address: string, { kind, route }: RouteChange): boolean {
+    if (!this.#isLocal(address)) return false;
+    const leadsToPod = this.#leadsTo(route.device, address);
     const diverts = kind === "route-removed" ? leadsToPod : !leadsToPod;
     if (diverts) {
-      const interfaceNames = getOrInsert(this.#diverted, address, () => new Set());
-      if (!leadsToPod) interfaceNames.add(interfaceName);
+      this.#diverted.add(address);
       return false;
     }
     // Another program's route can be older than the agent or the pod. `#diverted` then lacks the address.
@@ -44,29 +109,38 @@ export class DivertedAddresses {
     return true;
   }
 
-  /**
-   * Any change of an interface may have ended its diversions. When it goes down, is deleted or loses its last IPv4
-   * address, the kernel removes its IPv4 routes without a notification.
-   */
-  onInterfaceEvent(name: string): void {
-    for (const [address, interfaceNames] of this.#diverted) {
-      // When a new pod reuses an address, its own route counts as another program's until its endpoint arrives.
-      const mayHaveDiverted = interfaceNames.has(name) && !this.#leadsTo(name, address);
-      if (mayHaveDiverted) this.#scope.nets.add(address);
+  #includeDivertedBy(device: number): void {
+    const name = this.#host.interfaces.byIndex(device)?.name;
+    for (const route of this.#routes.of(device)) {
+      // Most are the route of a pod that is starting or gone.
+      const address = singleAddress(route.destination);
+      if (address !== undefined && !this.#isLocal(address)) continue;
+      const otherPods = [...this.#podsExposedTo(route)].filter((pod) => !isBehind(pod, name));
+      this.#include(route.destination, otherPods);
     }
   }
 
-  /** Any route may have left and returned while notifications were lost. */
-  onEventsLost(): void {
-    this.#scope.includeEverything();
+  /**
+   * Returns the pods whose own route `route` could override. Within the main table, the longest prefix wins: only a pod on
+   * a bridge has no route of its own, and the default route overrides nothing.
+   */
+  #podsExposedTo({ destination, table = MAIN_TABLE }: Route): Iterable<LocalWorkload> {
+    const { endpoints } = this.#host;
+    if (table !== MAIN_TABLE || singleAddress(destination) !== undefined) return endpoints.all();
+    return destination.endsWith("/0") ? [] : endpoints.bridged();
   }
 
-  /** Returns the flows of the addresses whose route has returned since the last call. */
-  take(): RevocationScope {
-    for (const address of this.#diverted.keys()) if (!this.#isLocal(address)) this.#diverted.delete(address);
-    const scope = this.#scope;
-    this.#scope = new RevocationScope();
-    return scope;
+  /** Adds the addresses within `destination` of those `pods` that have an interface. Returns true if there are any. */
+  #include(destination: string, pods: Iterable<LocalWorkload>): boolean {
+    const range = must(parseCidr(destination), destination);
+    let hasAny = false;
+    for (const { endpoint } of pods)
+      for (const { address, cidr } of parsedAddressesOf(endpoint)) {
+        if (!containsCidr(range, cidr) || this.#host.interfaces.get(endpoint.name) === undefined) continue;
+        this.#scope.nets.add(address);
+        hasAny = true;
+      }
+    return hasAny;
   }
 
   /** The kernel can announce the removal of a deleted pod's route after that of its interface. */
@@ -74,8 +148,14 @@ export class DivertedAddresses {
     return device !== undefined && this.#host.interfaces.byIndex(device) === undefined;
   }
 
-  #leadsTo(interfaceName: string, address: string): boolean {
-    const owner = this.#host.endpoints.ownerOf(interfaceName);
+  #leadsTo(device: number | undefined, address: string): boolean {
+    const name = this.#host.interfaces.byIndex(device ?? 0)?.name ?? "";
+    const owner = this.#host.endpoints.ownerOf(name);
     return owner !== undefined && addressesOf(owner.endpoint).includes(address);
   }
+}
+
+/** Returns true if the interface is the pod's veth or bridge. */
+function isBehind({ attachment, endpoint }: LocalWorkload, interfaceName: string | undefined): boolean {
+  return endpoint.name === interfaceName || (attachment?.kind === "bridged" && attachment.bridge === interfaceName);
 }

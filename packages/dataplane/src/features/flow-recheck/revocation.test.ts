@@ -17,6 +17,7 @@ import {
   tier,
   workload,
 } from "../../testing/messages.ts";
+import { MAX_ROUTES_PER_DEVICE } from "./device-routes.ts";
 import { MAX_CHANGES } from "./revocation-scope.ts";
 
 const [A, B] = ["10.65.0.2", "10.65.0.3"];
@@ -270,6 +271,49 @@ describe("revocation", () => {
     it("ends the denied flows when the kernel has dropped the routes' notifications", async () => {
       host.flows.tracked = [allowed, denied];
       host.routes.dropNotifications();
+      await host.advance(1000);
+      assert.deepEqual(passingFlows(host), [allowed]);
+    });
+
+    it("walks no flows for routes that cannot override the pod's own", async () => {
+      const before = walks();
+      host.routes.setLink(9, "tun0");
+      const routes = [
+        { destination: "10.65.0.0/24", device: 9 },
+        { destination: "0.0.0.0/0", device: 9 },
+        { destination: "10.66.0.0/24", device: 9, table: 52 },
+      ];
+      for (const route of routes) await announce("route", route);
+      host.routes.removeLink(9);
+      for (const route of routes) await announce("route-removed", route);
+      assert.equal(walks(), before);
+    });
+
+    it("walks no flows for the rules that a network plugin gives each pod", async () => {
+      const before = walks();
+      host.routes.emit({ kind: "rule", rule: { source: `${A}/32`, destination: "0.0.0.0/0", table: 2 } });
+      host.routes.emit({ kind: "rule", rule: { source: "0.0.0.0/0", destination: `${A}/32`, table: 254 } });
+      await host.advance(1000);
+      assert.equal(walks(), before);
+    });
+
+    it("walks no flows when a pod's own interface changes or is deleted", async () => {
+      await announce("route", own);
+      const before = walks();
+      host.routes.setLink(5, "calia", true, 1400);
+      await host.advance(1000);
+      host.routes.removeLink(5);
+      await host.advance(1000);
+      assert.equal(walks(), before);
+    });
+
+    it("ends the denied flows when a device with more routes than it remembers is deleted", async () => {
+      host.routes.setLink(9, "tun0");
+      for (let i = 0; i <= MAX_ROUTES_PER_DEVICE; i++)
+        await announce("route", { destination: `172.16.${i}.0/24`, device: 9 });
+      await announce("route", { ...own, device: 9 });
+      host.flows.tracked = [allowed, denied];
+      host.routes.removeLink(9);
       await host.advance(1000);
       assert.deepEqual(passingFlows(host), [allowed]);
     });
