@@ -35,6 +35,7 @@ export function parseCidr(text: string): Cidr | undefined {
 
 /** Returns the CIDR with its host bits cleared. */
 export function maskCidr(cidr: Cidr): Cidr {
+  if (isMasked(cidr)) return cidr;
   const { family, words, prefixLength } = cidr;
   return { family, words: words.map((word, i) => (word & wordMask(prefixLength, i)) >>> 0), prefixLength };
 }

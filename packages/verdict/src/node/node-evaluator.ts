@@ -19,6 +19,7 @@ import { findReplacedPolicies } from "../flow/what-if.ts";
 
 export { BUILT_IN_DROPS, type DropName, type GuardName, POLICY_GUARDS } from "../flow/built-in-drops.ts";
 export { decidedBy } from "../flow/decided-by.ts";
+export { type FamilyNets, netList } from "../flow/net-list.ts";
 export { calicoPrefixes, guardsOnlyCount, isCalicoInterface } from "../flow/policy-guards.ts";
 export { ruleLabel } from "../flow/rule-label.ts";
 export type { TunnelDevice } from "../flow/kernel-tunnels.ts";

@@ -1,15 +1,6 @@
-import { must } from "@bulrush/base";
-import {
-  type Cidr,
-  type Family,
-  formatAddress,
-  formatCidr,
-  isHostCidr,
-  maskCidr,
-  outermostCidrs,
-  parseCidr,
-} from "@bulrush/ip";
+import { type Cidr, type Family, formatAddress, formatCidr, isHostCidr } from "@bulrush/ip";
 import type { Statement } from "@bulrush/nftables";
+import { type FamilyNets, netList } from "@bulrush/verdict/node";
 import { constantSet } from "../../../../kernel/nftables/constant-set.ts";
 import { address, addressKey, inNet, match, notInNet, type Side } from "../statements.ts";
 
@@ -38,39 +29,28 @@ export function anyOf(alternatives: readonly (readonly Statement[])[]): FieldMat
   return second === undefined ? { kind: "all", statements: only } : { kind: "any", alternatives };
 }
 
-function netsOfFamily(nets: readonly string[], family: Family): Cidr[] {
-  const cidrs: Cidr[] = [];
-  for (const net of nets) {
-    const cidr = must(parseCidr(net), `a valid CIDR instead of "${net}"`);
-    if (cidr.family === family) cidrs.push(maskCidr(cidr));
-  }
-  return cidrs;
+/** Returns undefined if the list has no CIDR of the family. Throws if an entry is malformed. */
+function netsOfFamily(nets: readonly string[], family: Family): FamilyNets | undefined {
+  const list = netList(nets);
+  if (list.malformed !== undefined) throw new Error(`Expected a valid CIDR instead of "${list.malformed}"`);
+  return list[family];
 }
 
-/** Returns the distinct CIDRs, or undefined if there are too many to compare one by one. */
-function inlineNets(nets: readonly Cidr[]): string[] | undefined {
-  const texts = new Set<string>();
-  for (const net of nets) if (texts.add(formatCidr(net)).size > MAX_INLINE_NETS) return undefined;
-  return [...texts];
-}
-
-function lookUpNets(side: Side, op: "==" | "!=", nets: readonly Cidr[], family: Family): FieldMatch {
-  const disjoint = outermostCidrs(nets);
+function lookUpNets(side: Side, op: "==" | "!=", disjoint: readonly Cidr[], family: Family): FieldMatch {
   const elements = disjoint.map((net) => (isHostCidr(net) ? formatAddress(net) : formatCidr(net)));
   const set = constantSet("cali-nets", addressKey(family), !disjoint.every(isHostCidr), elements);
   return { kind: "all", statements: [match(address(side, family), op, set)] };
 }
 
-const isCatchAll = (net: Cidr): boolean => net.prefixLength === 0;
-
 /** Matches addresses in any of the CIDRs. A list that has only CIDRs of the other IP family matches nothing. */
 export function matchNets(side: Side, nets: readonly string[] | undefined, family: Family): FieldMatch {
   if (nets === undefined || nets.length === 0) return ALWAYS;
-  const familyNets = netsOfFamily(nets, family);
-  if (familyNets.some(isCatchAll)) return ALWAYS;
-  const inline = inlineNets(familyNets);
-  if (inline === undefined) return lookUpNets(side, "==", familyNets, family);
-  return anyOf(inline.map((net) => [inNet(address(side, family), net)]));
+  const ofFamily = netsOfFamily(nets, family);
+  if (ofFamily === undefined) return NEVER;
+  const { cidrs, isEverything } = ofFamily;
+  if (isEverything) return ALWAYS;
+  if (cidrs.length > MAX_INLINE_NETS) return lookUpNets(side, "==", cidrs, family);
+  return anyOf(cidrs.map((net) => [inNet(address(side, family), formatCidr(net))]));
 }
 
 /**
@@ -79,9 +59,9 @@ export function matchNets(side: Side, nets: readonly string[] | undefined, famil
  */
 export function matchNoNets(side: Side, nets: readonly string[] | undefined, family: Family): FieldMatch {
   if (nets === undefined || nets.length === 0) return ALWAYS;
-  const familyNets = netsOfFamily(nets, family);
-  if (familyNets.length === 0 || familyNets.some(isCatchAll)) return NEVER;
-  const inline = inlineNets(familyNets);
-  if (inline === undefined) return lookUpNets(side, "!=", familyNets, family);
-  return { kind: "all", statements: inline.map((net) => notInNet(address(side, family), net)) };
+  const ofFamily = netsOfFamily(nets, family);
+  if (ofFamily === undefined || ofFamily.isEverything) return NEVER;
+  const { cidrs } = ofFamily;
+  if (cidrs.length > MAX_INLINE_NETS) return lookUpNets(side, "!=", cidrs, family);
+  return { kind: "all", statements: cidrs.map((net) => notInNet(address(side, family), formatCidr(net))) };
 }
