@@ -82,8 +82,8 @@ export class FakeRoutes implements RouteAccess {
     );
   }
 
-  routesInParts(family: 4 | 6): Route[][] {
-    return [this.routes({ family })];
+  routesInParts(family: 4 | 6, table: number | "all" = MAIN_TABLE): Route[][] {
+    return [this.routes({ family, table })];
   }
 
   neighborsInParts(filter: Parameters<RouteAccess["neighbors"]>[0]): Neighbor[][] {

@@ -126,9 +126,9 @@ export function openRouteConnection(): RouteConnection {
     yield* own.dumpInParts(...dump);
   }
 
-  function* routesInParts(family: 4 | 6): Generator<Route[]> {
+  function* routesInParts(family: 4 | 6, table: number | "all" = RT_TABLE_MAIN): Generator<Route[]> {
     try {
-      yield* inParts(routeDump(family, {}));
+      yield* inParts(routeDump(family, { table }));
     } catch (error) {
       if (!hasErrno(error, ...NO_ROUTES)) throw error;
     }

@@ -38,11 +38,11 @@ export interface RouteConnection {
     readonly protocol?: number;
   }): Route[];
   /**
-   * Lists the main table in parts, on a socket of its own in the calling thread's network namespace. The connection
+   * Lists routes like `routes`, in parts, on a socket of its own in the calling thread's network namespace. The connection
    * stays usable in between, and concurrent changes may cause entries to be missed or repeated. The caller must finish
    * or close the iterator.
    */
-  routesInParts(family: 4 | 6): Iterable<Route[]>;
+  routesInParts(family: 4 | 6, table?: number | "all"): Iterable<Route[]>;
   /**
    * Returns the route that the kernel selects for a packet, with all its next hops. Returns `undefined` if the kernel
    * would not deliver the packet, for example because of a blackhole route or a reverse path filter.

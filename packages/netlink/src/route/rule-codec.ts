@@ -1,4 +1,4 @@
-import { addressBytes, formatCidr } from "@bulrush/ip";
+import { addressBytes } from "@bulrush/ip";
 import type { MessageReader } from "../message/message-reader.ts";
 import type { MessageWriter } from "../message/message-writer.ts";
 import { AF_INET, AF_INET6 } from "./constants.ts";
@@ -78,8 +78,7 @@ export function decodeRuleChange(message: MessageReader): RuleChange | undefined
   const everything = addressFamily === AF_INET ? "0.0.0.0/0" : "::/0";
   const cidrOf = (type: number, prefixLength: number): string => {
     const address = addressText(attributes.find(type)?.bytes());
-    // The kernel keeps the host bits of a rule's prefix.
-    return address === undefined || isInverted ? everything : formatCidr(mustCidr(`${address}/${prefixLength}`));
+    return address === undefined || isInverted ? everything : `${address}/${prefixLength}`;
   };
   return {
     destination: cidrOf(FRA.DST, message.u8(1)),

@@ -14,9 +14,9 @@ export interface RoutingRule {
   readonly protocol?: number;
 }
 
-/** What a routing rule of any kind that was added or removed applies to. */
+/** The selectors and table of an added or removed routing rule. */
 export interface RuleChange {
-  /** Canonical CIDR. It has prefix length 0 if the rule has no such condition, or is inverted. */
+  /** A CIDR whose host bits may be set. Its length is 0 if the rule has no such selector, or is inverted. */
   readonly destination: string;
   /** Like `destination`. */
   readonly source: string;

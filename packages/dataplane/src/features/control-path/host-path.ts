@@ -6,7 +6,7 @@ import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import { IPIP_DEVICE, isWorkloadInterface, tunnelDevices } from "../../kernel/interface-names.ts";
 import { singleAddress } from "../../kernel/single-address.ts";
 import { hasOwnProtocol, isOwnRoute, OWN_PROTOCOL } from "../routes/route-ownership.ts";
-import { MAIN_TABLE } from "../routes/route-table.ts";
+import { MAIN_TABLE } from "../../kernel/routing-tables.ts";
 
 const TCP = 6;
 

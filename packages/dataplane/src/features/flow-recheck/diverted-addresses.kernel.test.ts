@@ -11,6 +11,11 @@ const POD6 = "fd65::2";
 const EXT = "192.168.7.2";
 const EXT6 = "fd07::2";
 const WIDE = "ip route add 10.65.0.0/24 dev side table 52";
+const MAPPED = [
+  "ip -6 route add unreachable ::ffff:0:0/96 dev lo table 54",
+  "ip -6 rule add to ::ffff:0:0/96 prohibit",
+  "ip -6 rule add from ::ffff:10.0.0.1/128 lookup 54",
+];
 const BLOCK_RULE = "to 10.65.0.9/24 lookup 53 priority 53";
 
 /** The commands that divert the pod's packets to the device `side`, and those that end the diversion. */
@@ -22,6 +27,14 @@ const DIVERSIONS = [
   ["the device of a wider route flaps", [WIDE], ["ip link set side down", "ip link set side up"]],
   ["the device of a wider route loses its address", [WIDE], ["ip -4 addr flush dev side"]],
   ["the device of a host route is deleted", [`ip route add ${POD} dev side table 52`], ["ip link del side"]],
+  ["a host route overrides a wider one", [WIDE], [`ip route add ${POD} dev calia table 52`]],
+  ["a host route is replaced", [`ip route add ${POD} dev side table 52`], [`ip route replace throw ${POD} table 52`]],
+  [
+    "the device of a local route is deleted",
+    ["ip route add local 10.65.0.0/24 dev side table 52"],
+    ["ip link del side"],
+  ],
+  ["IPv4-mapped prefixes come before a wider route goes", [WIDE], [...MAPPED, "ip route flush table 52"]],
   ["a rule overrides a wider route", [WIDE], ["ip rule add to 10.65.0.0/16 lookup main priority 51"]],
   [
     "a rule is deleted",
@@ -65,7 +78,7 @@ kernelTests(import.meta.filename, () => {
   afterEach(async () => {
     await dataplane.stop();
     if (lab.run("ip link").includes("side")) lab.run("ip link del side");
-    lab.run("ip route flush table all type throw");
+    lab.run("ip route flush table all root 10.65.0.0/24");
   });
   after(() => lab.close());
 

@@ -5,8 +5,8 @@ import type { DataplaneWorkloadEndpoint } from "@bulrush/proto";
 import type { ApplyContext, Host } from "../../core/reconciler.ts";
 import { addressesOf, type LocalWorkload } from "../../core/workload-endpoints.ts";
 import type { RouteChange } from "../../kernel/interface-monitor.ts";
+import { MAIN_TABLE } from "../../kernel/routing-tables.ts";
 import { singleAddress } from "../../kernel/single-address.ts";
-import { MAIN_TABLE } from "../routes/route-table.ts";
 import { DeviceRoutes } from "./device-routes.ts";
 import { RevocationScope } from "./revocation-scope.ts";
 
@@ -42,7 +42,8 @@ export class DivertedAddresses {
     const [firstPod] = this.#host.endpoints.all();
     if (firstPod === undefined) return;
     try {
-      for (const route of context.kernel.routes.routes({ family: 4, table: "all" })) this.#routes.add(route);
+      for (const part of context.kernel.routes.routesInParts(4, "all"))
+        for (const route of part) this.#routes.add(route);
       this.#needsListing = false;
     } catch (error) {
       context.fail("list the routes of all tables", error);
@@ -55,7 +56,8 @@ export class DivertedAddresses {
     if (kind === "route") this.#routes.add(route);
     else this.#routes.remove(route);
     const address = singleAddress(route.destination);
-    if (address !== undefined) return this.#onHostRoute(address, event);
+    const isAddedElsewhere = kind === "route" && (route.table ?? MAIN_TABLE) !== MAIN_TABLE;
+    if (address !== undefined && !isAddedElsewhere) return this.#onHostRoute(address, event);
     // An addition counts too, because it can replace or override the route that diverts.
     return this.#include(route.destination, this.#podsExposedTo(route));
   }
@@ -63,9 +65,9 @@ export class DivertedAddresses {
   /** Returns true if the change may have ended a diversion. */
   onRuleEvent({ destination, source, table }: RuleChange): boolean {
     // Plugins such as the Amazon VPC CNI add and remove two such rules with each pod.
-    const isFromPod = singleAddress(source) !== undefined;
-    const isToPod = table === MAIN_TABLE && singleAddress(destination) !== undefined;
-    return !isFromPod && !isToPod && this.#include(destination, this.#host.endpoints.all());
+    const hasOneSource = singleAddress(source) !== undefined;
+    const isMainLookup = table === MAIN_TABLE && singleAddress(destination) !== undefined;
+    return !hasOneSource && !isMainLookup && this.#include(destination, this.#host.endpoints.all());
   }
 
   /** Any change of an interface may have removed its routes. A short outage does not show in its debounced state. */
@@ -112,7 +114,7 @@ export class DivertedAddresses {
   #includeDivertedBy(device: number): void {
     const name = this.#host.interfaces.byIndex(device)?.name;
     for (const route of this.#routes.of(device)) {
-      // Most are the route of a pod that is starting or gone.
+      // This skips the scan of all pods for the route of a pod that is starting or gone.
       const address = singleAddress(route.destination);
       if (address !== undefined && !this.#isLocal(address)) continue;
       const otherPods = [...this.#podsExposedTo(route)].filter((pod) => !isBehind(pod, name));
@@ -132,7 +134,9 @@ export class DivertedAddresses {
 
   /** Adds the addresses within `destination` of those `pods` that have an interface. Returns true if there are any. */
   #include(destination: string, pods: Iterable<LocalWorkload>): boolean {
-    const range = must(parseCidr(destination), destination);
+    const range = parseCidr(destination);
+    // The kernel also accepts IPv4-mapped prefixes, such as ::ffff:0:0/96, which route no pod's packets.
+    if (range === undefined) return false;
     let hasAny = false;
     for (const { endpoint } of pods)
       for (const { address, cidr } of parsedAddressesOf(endpoint)) {

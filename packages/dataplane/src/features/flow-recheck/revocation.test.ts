@@ -307,6 +307,15 @@ describe("revocation", () => {
       assert.equal(walks(), before);
     });
 
+    it("walks no flows when an uplink with routes to many nodes gains an address", async () => {
+      for (let i = 0; i <= 2 * MAX_ROUTES_PER_DEVICE; i++)
+        await announce("route", { ...foreign, destination: `10.65.${i + 1}.0/24` });
+      const before = walks();
+      host.routes.addAddress(2, "192.168.7.100/24");
+      await host.advance(1000);
+      assert.equal(walks(), before);
+    });
+
     it("ends the denied flows when a device with more routes than it remembers is deleted", async () => {
       host.routes.setLink(9, "tun0");
       for (let i = 0; i <= MAX_ROUTES_PER_DEVICE; i++)

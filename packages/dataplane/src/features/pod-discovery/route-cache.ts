@@ -4,8 +4,8 @@ import { BackgroundScan } from "../../core/background-scan.ts";
 import type { Host } from "../../core/reconciler.ts";
 import type { AddressRemoval, RouteChange } from "../../kernel/interface-monitor.ts";
 import type { Kernel } from "../../kernel/kernel.ts";
+import { MAIN_TABLE } from "../../kernel/routing-tables.ts";
 import { singleAddress } from "../../kernel/single-address.ts";
-import { MAIN_TABLE } from "../routes/route-table.ts";
 import { type HostLinks, type RouteSummary, summarizeRoutes, verifySummary } from "./host-links.ts";
 
 /**

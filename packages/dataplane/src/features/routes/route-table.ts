@@ -8,6 +8,7 @@ import { isWorkloadInterface } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { RouteAccess } from "../../kernel/kernel.ts";
 import { singleAddress } from "../../kernel/single-address.ts";
+import { MAIN_TABLE } from "../../kernel/routing-tables.ts";
 import { InterfaceGrace } from "./interface-grace.ts";
 import { sameRoute, selectorOf, toRoute } from "./kernel-route.ts";
 import {
@@ -20,9 +21,6 @@ import {
 } from "./route-candidates.ts";
 import type { RouteClass, RouteTarget } from "./route-class.ts";
 import { isOwnRoute, type RouteOwnership } from "./route-ownership.ts";
-
-/** ID of the main routing table (RT_TABLE_MAIN). */
-export const MAIN_TABLE = 254;
 
 /** The kernel's default metric for IPv6 routes (IP6_RT_PRIO_USER). */
 const IPV6_DEFAULT_METRIC = 1024;

@@ -1,3 +1,4 @@
+import { assert } from "@bulrush/base";
 import { type Cidr, type Family, formatAddress, formatCidr, isHostCidr } from "@bulrush/ip";
 import type { Statement } from "@bulrush/nftables";
 import { type FamilyNets, netList } from "@bulrush/verdict/node";
@@ -32,7 +33,7 @@ export function anyOf(alternatives: readonly (readonly Statement[])[]): FieldMat
 /** Returns undefined if the list has no CIDR of the family. Throws if an entry is malformed. */
 function netsOfFamily(nets: readonly string[], family: Family): FamilyNets | undefined {
   const list = netList(nets);
-  if (list.malformed !== undefined) throw new Error(`Expected a valid CIDR instead of "${list.malformed}"`);
+  assert(list.malformed === undefined, `Expected a valid CIDR instead of "${list.malformed}"`);
   return list[family];
 }
 
