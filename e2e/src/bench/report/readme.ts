@@ -6,6 +6,7 @@ import { formatNumber, formatQuantity, type Results, rowsOf } from "./results.ts
 import { describeSize } from "./summary.ts";
 import { totalsOf } from "./totals.ts";
 
+const NEW_FLOWS = "agent CPU at 1,000 new flows per second, working node";
 const BUSY_AGENT = "agent CPU at 1,000 connections per second over 300 flows, working node";
 
 /** One cost of both projects in the same cluster. */
@@ -50,7 +51,8 @@ export function calicoTable(results: Results): string {
     ["Time until a node enforces a new policy", measured(results, "large", "policy created to enforced")],
     ["CPU of the whole install", total(results, "large", "cores")],
     ["Memory of the whole install", total(results, "large", "GiB")],
-    ["An agent's CPU at 1,000 connections per second", measured(results, "large", BUSY_AGENT)],
+    ["An agent's CPU at 1,000 connections per second over 300 flows", measured(results, "large", BUSY_AGENT)],
+    ["The same if each connection is a new flow", measured(results, "large", NEW_FLOWS)],
     ["Typha's CPU time for a new client", measured(results, "large", "typha CPU per new client, 250 clients")],
     ["Typha's CPU time to start", measured(results, "large", "typha start CPU")],
     ["Typha's CPU time per pod event, with one client", measured(results, "large", "typha CPU per pod event")],
