@@ -56,8 +56,8 @@ export class DivertedAddresses {
     if (kind === "route") this.#routes.add(route);
     else this.#routes.remove(route);
     const address = singleAddress(route.destination);
-    const isAddedElsewhere = kind === "route" && (route.table ?? MAIN_TABLE) !== MAIN_TABLE;
-    if (address !== undefined && !isAddedElsewhere) return this.#onHostRoute(address, event);
+    const isInMainTable = (route.table ?? MAIN_TABLE) === MAIN_TABLE;
+    if (address !== undefined && isInMainTable) return this.#onHostRoute(address, event);
     // An addition counts too, because it can replace or override the route that diverts.
     return this.#include(route.destination, this.#podsExposedTo(route));
   }

@@ -259,6 +259,13 @@ describe("revocation", () => {
         assert.deepEqual(passingFlows(host), [allowed]);
       });
 
+    it("ends the denied flows when the removal of a route in another table follows that of its device", async () => {
+      host.flows.tracked = [allowed, denied];
+      const route = { ...own, device: 9, table: 52 };
+      await announce("route-removed", route);
+      assert.deepEqual(passingFlows(host), [allowed]);
+    });
+
     it("walks no flows for a device that diverts nothing", async () => {
       host.routes.setLink(9, "tun0");
       await announce("route", foreign);
