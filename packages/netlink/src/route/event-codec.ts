@@ -1,3 +1,4 @@
+import { NLM_F } from "../message/header.ts";
 import type { MessageReader } from "../message/message-reader.ts";
 import { decodeAddress } from "./address-codec.ts";
 import { AF_UNSPEC, RTM } from "./constants.ts";
@@ -27,7 +28,9 @@ export function decodeRouteEvent(message: MessageReader): RouteEvent | undefined
     case RTM.DELROUTE: {
       const route = decodeRoute(message);
       if (route === undefined) return undefined;
-      return { kind: message.type === RTM.NEWROUTE ? "route" : "route-removed", route };
+      if (message.type === RTM.DELROUTE) return { kind: "route-removed", route };
+      const isReplacement = (message.flags & NLM_F.REPLACE) !== 0;
+      return { kind: "route", route, ...(isReplacement && { isReplacement }) };
     }
     case RTM.NEWNEIGH:
     case RTM.DELNEIGH: {

@@ -8,7 +8,12 @@ import type { RuleChange } from "./rule.ts";
 export type RouteEvent =
   | { readonly kind: "link" | "link-removed"; readonly link: Link }
   | { readonly kind: "address" | "address-removed"; readonly address: InterfaceAddress }
-  | { readonly kind: "route" | "route-removed"; readonly route: Route }
+  | {
+      readonly kind: "route" | "route-removed";
+      readonly route: Route;
+      /** Set if the route took the place of another, whose removal the kernel does not announce. */
+      readonly isReplacement?: true;
+    }
   | { readonly kind: "rule"; readonly rule: RuleChange }
   | { readonly kind: "neighbor" | "neighbor-removed"; readonly neighbor: Neighbor };
 

@@ -9,12 +9,19 @@ export const MAX_ROUTES_PER_DEVICE = 32;
 const RT_TABLE_UNSPEC = 0;
 const RTPROT_KERNEL = 2;
 
+/** The kernel keeps routes side by side that differ only in attributes that {@link keyOf} omits, such as their MTU. */
+interface SimilarRoutes {
+  readonly route: Route;
+  /** A route that is announced twice counts twice, which can only cause a needless recheck. */
+  count: number;
+}
+
 /**
  * Remembers the IPv4 routes of each device, in all tables. The kernel removes them without a notification when the device
  * goes down, is deleted or loses its last IPv4 address. By default, it does announce the removal of IPv6 routes.
  */
 export class DeviceRoutes {
-  readonly #byDevice = new Map<number, Map<string, Route>>();
+  readonly #byDevice = new Map<number, Map<string, SimilarRoutes>>();
 
   /** The indexes of the devices that have had a route. */
   devices(): Iterable<number> {
@@ -23,19 +30,28 @@ export class DeviceRoutes {
 
   /** Returns the routes of a device, including those that the kernel may have removed silently. */
   of(device: number): Iterable<Route> {
-    return this.#byDevice.get(device)?.values() ?? [];
+    const routes = this.#byDevice.get(device)?.values();
+    return routes?.map(({ route }) => route) ?? [];
   }
 
   add(route: Route): void {
     for (const device of silentDevicesOf(route)) {
-      const routes = getOrInsert(this.#byDevice, device, () => new Map());
+      const routes = getOrInsert(this.#byDevice, device, () => new Map<string, SimilarRoutes>());
       const remembered = routes.size < MAX_ROUTES_PER_DEVICE ? route : widen(route);
-      routes.set(keyOf(remembered), remembered);
+      const similar = getOrInsert(routes, keyOf(remembered), () => ({ route: remembered, count: 0 }));
+      similar.count++;
     }
   }
 
   remove(route: Route): void {
-    for (const device of silentDevicesOf(route)) this.#byDevice.get(device)?.delete(keyOf(route));
+    const key = keyOf(route);
+    for (const device of silentDevicesOf(route)) {
+      const routes = this.#byDevice.get(device);
+      const similar = routes?.get(key);
+      if (similar === undefined) continue;
+      similar.count--;
+      if (similar.count === 0) routes?.delete(key);
+    }
   }
 
   forget(device: number): void {
@@ -51,8 +67,8 @@ function silentDevicesOf(route: Route): number[] {
 }
 
 /**
- * Returns a route that stands for all similar ones in the same /8. Only a prefix of the main table stays in that table,
- * where it cannot override a pod's host route.
+ * Returns a route that stands for all similar ones in the same /8. It gets the table `RT_TABLE_UNSPEC`, which stands for
+ * any table, if the original could override a pod's host route. A prefix in the main table cannot, so it stays there.
  */
 function widen({ destination, table = MAIN_TABLE }: Route): Route {
   const isMainPrefix = table === MAIN_TABLE && singleAddress(destination) === undefined;

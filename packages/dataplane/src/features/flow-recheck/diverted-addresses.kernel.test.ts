@@ -30,6 +30,11 @@ const DIVERSIONS = [
   ["a host route overrides a wider one", [WIDE], [`ip route add ${POD} dev calia table 52`]],
   ["a host route is replaced", [`ip route add ${POD} dev side table 52`], [`ip route replace throw ${POD} table 52`]],
   [
+    "the pod's route replaces another in the main table",
+    [`ip route replace ${POD} dev side`],
+    [`ip route replace ${POD} dev calia`],
+  ],
+  [
     "the device of a local route is deleted",
     ["ip route add local 10.65.0.0/24 dev side table 52"],
     ["ip link del side"],

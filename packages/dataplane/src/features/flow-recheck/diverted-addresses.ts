@@ -96,17 +96,20 @@ export class DivertedAddresses {
     return scope;
   }
 
-  #onHostRoute(address: string, { kind, route }: RouteChange): boolean {
+  #onHostRoute(address: string, { isReplacement, kind, route }: RouteChange): boolean {
     if (!this.#isLocal(address)) return false;
-    const leadsToPod = this.#leadsTo(route.device, address);
+    const pod = this.#podBehind(route.device, address);
+    const leadsToPod = pod !== undefined;
     const diverts = kind === "route-removed" ? leadsToPod : !leadsToPod;
     if (diverts) {
       this.#diverted.add(address);
       return false;
     }
-    // Another program's route can be older than the agent or the pod. `#diverted` then lacks the address.
-    const isForeignRemoval = kind === "route-removed" && !this.#isGone(route.device);
-    if (!isForeignRemoval && !this.#diverted.has(address)) return false;
+    // A diversion can be older than the agent or the pod. `#diverted` then lacks the address.
+    const removesForeignRoute = kind === "route-removed" ? !this.#isGone(route.device) : isReplacement === true;
+    // Another plugin writes a pod's route before the agent finds the pod, so a later one is a repair.
+    const isRepair = pod?.attachment !== undefined;
+    if (!removesForeignRoute && !isRepair && !this.#diverted.has(address)) return false;
     this.#scope.nets.add(address);
     return true;
   }
@@ -152,10 +155,11 @@ export class DivertedAddresses {
     return device !== undefined && this.#host.interfaces.byIndex(device) === undefined;
   }
 
-  #leadsTo(device: number | undefined, address: string): boolean {
+  /** Returns the pod that has both the interface and the address. */
+  #podBehind(device: number | undefined, address: string): LocalWorkload | undefined {
     const name = this.#host.interfaces.byIndex(device ?? 0)?.name ?? "";
     const owner = this.#host.endpoints.ownerOf(name);
-    return owner !== undefined && addressesOf(owner.endpoint).includes(address);
+    return owner !== undefined && addressesOf(owner.endpoint).includes(address) ? owner : undefined;
   }
 }
 

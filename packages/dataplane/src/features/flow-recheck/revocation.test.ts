@@ -246,6 +246,32 @@ describe("revocation", () => {
       assert.deepEqual(passingFlows(host), [allowed]);
     });
 
+    it("ends the denied flows when another plugin's pod regains a route whose removal went unseen", async () => {
+      const pod = "10.65.0.4";
+      const route = { destination: `${pod}/32`, device: 9 };
+      const state = { up: true, running: true, flags: 0, mtu: 1500 };
+      const link = { index: 9, name: "veth9", kind: "veth", parentNamespaceId: 0, ...state };
+      host.routes.putRoute(route);
+      host.routes.emit({ kind: "link", link }, { kind: "route", route });
+      await change(workload("c", { ipv4_nets: [route.destination] }));
+      await host.advance(60_000);
+      host.flows.tracked = [allowed, flow(OTHER, pod)];
+      await announce("route", route);
+      assert.deepEqual(passingFlows(host), [allowed]);
+    });
+
+    it("ends the denied flows when a device is deleted that has kept one of two similar routes", async () => {
+      host.routes.setLink(9, "tun0");
+      const wide = { destination: "10.65.0.0/24", device: 9, table: 52 };
+      await announce("route", wide);
+      await announce("route", wide);
+      await announce("route-removed", wide);
+      host.flows.tracked = [allowed, denied];
+      host.routes.removeLink(9);
+      await host.advance(1000);
+      assert.deepEqual(passingFlows(host), [allowed]);
+    });
+
     for (const [end, leave] of [
       ["goes down", () => host.routes.setLink(9, "tun0", false)],
       ["is deleted", () => host.routes.removeLink(9)],
