@@ -134,7 +134,7 @@ export function targetsOf(baseline: Run, runs: Runs): Target[] {
       50,
     ),
     atMost("longestLookupMs", Math.floor(Math.max(...durations(all, LOOKUP))), 999),
-    percent("datagramsDeliveredPercent", packetShare(open, false, "datagram"), 100),
+    ...(open.length > 0 ? [percent("datagramsDeliveredPercent", packetShare(open, false, "datagram"), 100)] : []),
     percent("withoutRetransmissionPercent", cleanConnections(isolated.length > 0 ? isolated : open, CONNECT), 99),
     atMost("agentCpuPerPodMs", Math.round(median(singly(all).map(({ agentCpuMs }) => agentCpuMs))), 150),
   ];
