@@ -105,11 +105,13 @@ export class DivertedAddresses {
       this.#diverted.add(address);
       return false;
     }
-    // A diversion can be older than the agent or the pod. `#diverted` then lacks the address.
-    const removesForeignRoute = kind === "route-removed" ? !this.#isGone(route.device) : isReplacement === true;
+    // Here, the pod's route was added or another was removed. `#diverted` lacks the address if the diversion is older
+    // than the agent or the pod, so the event itself must show that there may have been one.
+    const isForeignRemoval = kind === "route-removed" && !this.#isGone(route.device);
     // Another plugin writes a pod's route before the agent finds the pod, so a later one is a repair.
     const isRepair = pod?.attachment !== undefined;
-    if (!removesForeignRoute && !isRepair && !this.#diverted.has(address)) return false;
+    const mayEndUnseenDiversion = isForeignRemoval || isReplacement === true || isRepair;
+    if (!mayEndUnseenDiversion && !this.#diverted.has(address)) return false;
     this.#scope.nets.add(address);
     return true;
   }
