@@ -37,7 +37,6 @@ import type { Scenario } from "./scenario.ts";
 import { sharedClusters } from "./shared-clusters.ts";
 import { soak } from "./soak/scenario.ts";
 import { tunnelAddress } from "./tunnel-address.ts";
-import { hostUpgrade } from "./host-upgrade.ts";
 import { typhaHosts } from "./typha-hosts.ts";
 import { versionSkew } from "./version-skew.ts";
 
@@ -51,7 +50,6 @@ export const SCENARIOS: readonly Scenario[] = [
   bareHost,
   typhaHosts,
   defaultDeny,
-  hostUpgrade,
   domainNames,
   liveConfig,
   revocation,

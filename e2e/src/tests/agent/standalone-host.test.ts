@@ -16,7 +16,7 @@ import { execa } from "execa";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { launchAgent } from "../../harness/launcher.ts";
-import { Program } from "../../harness/program.ts";
+import { type Env, Program } from "../../harness/program.ts";
 import { expectOutput, readStep, type ShellBlock } from "../../harness/shell-blocks.ts";
 
 const DIRECTORY = "/etc/bulrush/policy";
@@ -91,8 +91,9 @@ async function follow(blocks: readonly ShellBlock[], expectedCode = 0): Promise<
 labTests(import.meta.filename, () => {
   let agent: Program;
   let runs = 0;
-  const start = (): void => {
+  const start = (settings: Env = {}): void => {
     const env = {
+      ...settings,
       DATASTORE_TYPE: "file",
       BULRUSH_DATASTORE_DIR: DIRECTORY,
       FELIX_FELIXHOSTNAME: "web-1",
@@ -333,5 +334,15 @@ labTests(import.meta.filename, () => {
     );
     assert.deepEqual(await openPorts([80], "198.51.100.2"), []);
     assert.match((await ctl("explain --from 192.0.2.2 --to node:web-1 --port 443")).out, /note: If DNAT publishes/);
+  });
+
+  test("status warns while the settings keep a Kubernetes node's failsafe ports open", async () => {
+    await enforce(GUIDE);
+    assert.doesNotMatch((await ctl("status")).out, /NodeFailsafePorts/);
+    await agent.stop();
+    const ports = [22, 179, 2379, 2380, 5473, 5474, 6443, 6666, 6667].map((port) => `tcp:${port}`);
+    start({ FELIX_FAILSAFEINBOUNDHOSTPORTS: ports.join() });
+    await expectOpen([2379], [2379, 3306]);
+    await waitFor(async () => assert.match((await ctl("status")).out, /^warning: NodeFailsafePorts/m));
   });
 });

@@ -305,20 +305,6 @@ kernelTests(import.meta.filename, () => {
       assert.match(await guest.shell(`cat /proc/${await show("MainPID")}/environ`), /FELIX_LOGPREFIX=edited/);
     });
 
-    it("keeps a node's failsafe ports through an upgrade only while the host serves one of them", async () => {
-      const reinstall = `apt-get install --reinstall -y /tmp/bulrush-agent_${NEW}_amd64.deb >/dev/null 2>&1
-        grep -c ^FELIX_FAILSAFE /etc/bulrush/agent.env || true`;
-      // Standalone=false leaves the boot guard of a 0.3.0 agent on Typha.
-      const actAsEarlier = `echo FELIX_STANDALONE=false >>/etc/bulrush/agent.env; systemctl restart ${UNIT}
-        bulrushctl wait; sed -i /STANDALONE/d /etc/bulrush/agent.env`;
-      await guest.shell(actAsEarlier);
-      assert.equal(await guest.shell(reinstall), "0");
-      await guest.shell(`${actAsEarlier}; systemd-run --socket-property=ListenStream=2379 --unit=member /bin/true`);
-      assert.equal(await guest.shell(reinstall), "2");
-      assert.match(await guest.shell("bulrushctl status --wait"), /NodeFailsafePorts[^]*Failsafe in: .*tcp:2379/);
-      await guest.shell("systemctl stop member.socket");
-    });
-
     it("removes its rules and state when it is uninstalled, and keeps the policy", async () => {
       await runGuide("package-uninstall");
       await expectOpen();
