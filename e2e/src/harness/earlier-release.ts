@@ -5,7 +5,7 @@ import { execa } from "execa";
 import { REPOSITORY } from "./paths.ts";
 
 /** The release for upgrades and comparisons. After each release, set it to that release's commit and version. */
-export const EARLIER = { commit: "bb2439aaa020b7d3f2b8083bd23690bf456a15d2", version: "0.3.0" };
+export const EARLIER = { commit: "26bc1afe319896de5493c993d240b6f8b4c20b0e", version: "0.4.0" };
 
 const run = execa({ timeout: 20 * 60_000, stdin: "ignore" });
 

@@ -1,7 +1,4 @@
-/**
- * Checks the startup taint and the CNI gate, which hold pods back until a node enforces policy. Beside another pod
- * network, the earlier release has neither by default, and would never lift one that a rollback left behind.
- */
+/** Checks the startup taint and the CNI gate, which hold pods back until a node enforces policy. */
 import assert from "node:assert/strict";
 import { STARTUP_TAINT } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
@@ -24,20 +21,15 @@ async function taintsNewNodes({ controlPlane }: Cluster): Promise<boolean> {
   return hasStartupTaint(JSON.parse(admitted) as V1Node);
 }
 
-/** Waits until the nodes have the guards of the installed release, and none is tainted. The cluster must have a policy. */
-export async function expectNodeGuards(
-  cluster: Cluster,
-  network: Network,
-  release: "earlier" | "current",
-): Promise<void> {
-  const isGuarded = release === "current";
-  // Bulrush's own network always includes the gate, and needs no taint.
-  await expectGate(cluster, isGuarded || isBuiltIn(network));
+/** Waits until the nodes have both guards, and none is tainted. The cluster must have a policy. */
+export async function expectNodeGuards(cluster: Cluster, network: Network): Promise<void> {
+  await expectGate(cluster, true);
   const expectTaints = async (): Promise<void> => {
-    assert.equal(await taintsNewNodes(cluster), isGuarded && !isBuiltIn(network));
+    // Bulrush's own network needs no taint.
+    assert.equal(await taintsNewNodes(cluster), !isBuiltIn(network));
     const { items } = await cluster.get<{ items: V1Node[] }>("nodes");
     const tainted = items.filter(hasStartupTaint).map(({ metadata }) => metadata?.name);
     assert.deepEqual(tainted, []);
   };
-  await waitFor(`the startup taint to work as in the ${release} release`, expectTaints, CLUSTER_WAIT);
+  await waitFor("the startup taint to apply only to new Nodes", expectTaints, CLUSTER_WAIT);
 }

@@ -5,7 +5,7 @@
  * It then installs the earlier release (see build.ts), which needs the Git history, and follows the upgrade guide there
  * and back. Typha or the agents are held back until policy changes have taken effect in the mixed state. Throughout, no
  * allowed connection may lose a SYN and no denied one may open. The flow record and a tuned upper bound must survive,
- * and no node may stay tainted or gated. The upgrade runs beside the bridge plugin, and on Bulrush's own network.
+ * and so must the CNI gate and the startup taint. The upgrade runs beside the bridge plugin, and on Bulrush's own network.
  *
  * `--quick` builds only for amd64, uses only the bridge, and holds back only Typha.
  */

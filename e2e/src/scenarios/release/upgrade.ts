@@ -132,14 +132,14 @@ export async function upgradeAndRollBack(
   const upgrade = await replace(cluster, { from: earlier, to: current, held }, () =>
     followGuide(cluster, "upgrade", { variables, flags: `--plain-http ${HELM_TIMEOUT}` }),
   );
-  await expectNodeGuards(cluster, network, "current");
+  await expectNodeGuards(cluster, network);
   await expectHistory(cluster, history);
   await expectTunedLimit(cluster);
   await followGuide(cluster, "history");
   const rollback = await replace(cluster, { from: current, to: earlier, held }, () =>
     followGuide(cluster, "roll-back", { variables, flags: HELM_TIMEOUT }),
   );
-  await expectNodeGuards(cluster, network, "earlier");
+  await expectNodeGuards(cluster, network);
   // The earlier manager must read both the database that the current one has written and the backup.
   await expectHistory(cluster, history);
   await copyVolume(cluster, "restore");

@@ -50,6 +50,7 @@ describe("the taint of new Nodes", { skip: skipWithoutKube() }, () => {
   let kube: KubeServer;
   let typha: TyphaProcess;
   let webhook: Webhook;
+  let earlierChart: string;
   let port = 0;
 
   async function helm(...args: string[]): Promise<unknown> {
@@ -94,7 +95,8 @@ describe("the taint of new Nodes", { skip: skipWithoutKube() }, () => {
     kube = await KubeServer.start();
     const checkout = join(tempDirectory(), "earlier");
     await extractEarlierCommit(checkout);
-    await helm("install", "bulrush", join(checkout, "deploy/helm/bulrush"), QUICK, "--no-hooks");
+    earlierChart = join(checkout, "deploy/helm/bulrush");
+    await helm("install", "bulrush", earlierChart, QUICK, "--no-hooks", "--set=startupTaint.enabled=false");
     await withHooks(kube, helm("upgrade", "bulrush", CHART, QUICK));
     [port = 0] = await freePorts(1);
     webhook = await prepareWebhook(port);
@@ -197,7 +199,7 @@ describe("the taint of new Nodes", { skip: skipWithoutKube() }, () => {
     assert.deepEqual(await taintsOf("karpenter"), []);
   });
 
-  test(`ends with a rollback to ${EARLIER.version}, which has no hook for it`, async () => {
+  test(`ends with a rollback to a revision of ${EARLIER.version} that has it off, without hooks`, async () => {
     await turnOnAndAddNodes();
     await helm("rollback", "bulrush", "1", "--no-hooks");
     await expectFreed();
@@ -216,10 +218,10 @@ describe("the taint of new Nodes", { skip: skipWithoutKube() }, () => {
     });
 
   test("an upgrade keeps the agents' right in a release that had it without the webhook", async () => {
-    const checkout = join(tempDirectory(), "earlier");
-    await extractEarlierCommit(checkout);
+    // A new install without the webhook does not get the right, so this one adopts the binding.
+    await kube.admin.apply(find(await render([QUICK]), "ClusterRoleBinding", "bulrush-startup-taint"));
     const values = [QUICK, "--no-hooks", "--set=startupTaint.enabled=true,webhook.enabled=false"];
-    await helm("install", "bulrush", join(checkout, "deploy/helm/bulrush"), ...values);
+    await helm("install", "bulrush", earlierChart, "--take-ownership", "--force-conflicts", ...values);
     await helm("upgrade", "bulrush", CHART, ...values);
     const rbac = { apiVersion: "rbac.authorization.k8s.io/v1", kind: "ClusterRoleBinding" };
     await kube.admin.get({ ...rbac, metadata: { name: "bulrush-startup-taint" } });

@@ -175,10 +175,10 @@ for (const { name: platform, apiServer, binary } of PLATFORMS)
       await assertNoDrift();
     });
 
-    async function installEarlier(): Promise<void> {
+    async function installEarlier(...values: string[]): Promise<void> {
       await kubectl("delete", "pvc", "--all");
       const args = ["install", "bulrush", await chartOf(EARLIER.commit), QUICK, "--set=skipPreflight=true"];
-      await withHooks(kube, run(binary, ...args), join(await earlierBundle(), "bin/bulrushctl"));
+      await withHooks(kube, run(binary, ...args, ...values), join(await earlierBundle(), "bin/bulrushctl"));
     }
 
     test(`an upgrade from ${EARLIER.version} and its rollback keep the volume`, async (t) => {
@@ -192,15 +192,15 @@ for (const { name: platform, apiServer, binary } of PLATFORMS)
       assert.equal(await claimUid(), uid);
     });
 
-    test(`an upgrade moves the record out of the emptyDir of ${EARLIER.version}, and a rollback works`, async (t) => {
+    test("an upgrade to the default storage moves the record out of an emptyDir, and a rollback works", async (t) => {
       t.after(() => run(binary, "uninstall", "bulrush", "--no-hooks", "--ignore-not-found"));
       await kubectl("delete", "storageclasses", "--all");
       t.after(() => addDefaultClass("standard"));
       const volume = (): Promise<string> =>
         kubectl("get", "deployment/bulrush-manager", '-o=jsonpath={..volumes[?(@.name=="state")]}');
-      await installEarlier();
+      await installEarlier("--set=manager.storage.type=ephemeral");
       assert.match(await volume(), /emptyDir/);
-      await deploy("--reuse-values");
+      await deploy("--reset-values");
       assert.match(await volume(), /hostPath/);
       await run(binary, "rollback", "bulrush", "1", "--no-hooks");
       assert.match(await volume(), /emptyDir/);
@@ -223,12 +223,15 @@ for (const { name: platform, apiServer, binary } of PLATFORMS)
       assert.ok(await claimUid());
     });
 
-    test("a sync without Helm keeps Argo CD from pruning the claim", async () => {
+    test("a sync without Helm creates a claim that is in no manifest, so that Argo CD does not prune it", async () => {
+      await kubectl("delete", "pvc", "--all");
       const objects = await render([QUICK, `--values=${join(CHART, "values/gitops.yaml")}`]);
       assert.ok(!objects.some(({ kind }) => kind === "Lease" || kind === CLAIM.kind));
       const { code, output } = await runHook(kube, objects, "bulrush-initialize");
       assert.equal(code, 0, output);
-      assert.match(await kubectl("get", "pvc/bulrush-manager", "-o=jsonpath={.metadata.annotations}"), /Prune=false/);
+      // Argo CD can also track an object by the label app.kubernetes.io/instance.
+      const { metadata } = await kube.admin.get(CLAIM);
+      assert.deepEqual(metadata["labels"], { "app.kubernetes.io/name": "bulrush" });
     });
 
     test("accepts the quotas that GKE needs outside kube-system", async () => {

@@ -1,4 +1,4 @@
-/** Upgrades the chart of 0.3.0, which inferred values from others, with the real Helm and API server. No hook runs. */
+/** Upgrades the earlier release with each way of keeping its values, with the real Helm and API server. No hook runs. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, afterEach, before, describe, test } from "node:test";
@@ -12,9 +12,9 @@ import { REPOSITORY } from "../../harness/paths.ts";
 import { CHART, containerOf, envOf, parseObjects } from "./chart.ts";
 
 const CONSENT = "--set=admissionPolicies.mirrorPodConsent=true";
-const REVOCATION = "--set=agent.terminateDeniedConnections=true";
+const REUSE_FLAGS = ["--reuse-values", "--reset-then-reuse-values"];
 
-describe("an upgrade from 0.3.0", { skip: skipWithoutKube() }, () => {
+describe(`an upgrade from ${EARLIER.version}`, { skip: skipWithoutKube() }, () => {
   let kube: KubeServer;
   let earlier: string;
   before(async () => {
@@ -43,29 +43,26 @@ describe("an upgrade from 0.3.0", { skip: skipWithoutKube() }, () => {
     };
   }
 
-  test("stops until it has a value for an inferred alwaysFailClosed", async () => {
-    await helm("install", "bulrush", earlier, CONSENT, REVOCATION);
-    for (const args of [["--reuse-values"], ["--reset-then-reuse-values"], [CONSENT, REVOCATION]])
-      await assert.rejects(upgrade(...args), /agent.alwaysFailClosed needs a value/, args.join(" "));
-    for (const value of ["true", "false"]) {
-      const { env } = await upgrade("--reuse-values", `--set=agent.alwaysFailClosed=${value}`);
-      assert.equal(env["FELIX_ALWAYSFAILCLOSED"] ?? "false", value);
-    }
-  });
+  for (const [state, values, expected] of [
+    ["unset", [], undefined],
+    ["null", ["--set=agent.alwaysFailClosed=null"], undefined],
+    ["true", ["--set=agent.alwaysFailClosed=true"], "true"],
+  ] as const)
+    test(`keeps the guards of a release whose alwaysFailClosed is ${state}`, async () => {
+      await helm("install", "bulrush", earlier, CONSENT, ...values);
+      for (const flag of REUSE_FLAGS) {
+        const { env, isValidationRequired } = await upgrade(flag);
+        assert.deepEqual([env["FELIX_ALWAYSFAILCLOSED"], env["FELIX_CNIGATEENABLED"]], [expected, "true"], flag);
+        assert.ok(isValidationRequired, flag);
+      }
+    });
 
-  test("does not stop a release that never had it inferred", async () => {
-    await helm("install", "bulrush", earlier, CONSENT);
-    for (const args of [["--reset-then-reuse-values"], [CONSENT]]) {
-      const { env } = await upgrade(...args);
-      assert.deepEqual([env["FELIX_ALWAYSFAILCLOSED"], env["FELIX_CNIGATEENABLED"]], [undefined, "true"]);
+  test("names the guards that the reused values turn off", async () => {
+    const guards = ["cniGate.enabled", "startupTaint.enabled", "agent.terminateDeniedConnections"];
+    await helm("install", "bulrush", earlier, ...guards.map((guard) => `--set=${guard}=false`));
+    for (const flag of REUSE_FLAGS) {
+      const { notes } = await upgrade(flag);
+      for (const guard of guards) assert.ok(notes.includes(`--set ${guard}=true`), `${flag} ${guard}`);
     }
-  });
-
-  test("with --reuse-values, requires validation, and names the old defaults that it keeps", async () => {
-    await helm("install", "bulrush", earlier);
-    const { isValidationRequired, notes } = await upgrade("--reuse-values");
-    assert.ok(isValidationRequired);
-    for (const value of ["cniGate.enabled", "startupTaint.enabled", "agent.terminateDeniedConnections"])
-      assert.ok(notes.includes(`--set ${value}=true`), value);
   });
 });
