@@ -280,8 +280,8 @@ agent:
   # End the established connections that a change of policy, labels or sets denies.
   terminateDeniedConnections: true
   # Block new pods until their agent knows them, and keep the CNI gate and all built-in drops, even while the cluster has
-  # no enforced policy. Null is false, except that an upgrade asks for a value instead of turning this off.
-  alwaysFailClosed: null
+  # no enforced policy. Null is false.
+  alwaysFailClosed: false
   # Report allowed and denied flows to the manager, for the console and bulrushctl.
   flowLogs: true
   # Agents replaced at a time. A stopped agent leaves its rules in the kernel, so policy stays enforced.

@@ -21,7 +21,7 @@
 
 {{/* A rule with an empty list of names would grant every Secret. */}}
 {{- define "bulrush.bgp.rules" -}}
-{{- if and (include "bulrush.bgp" .) (.Values.networking.bgp).secrets }}
+{{- if and (include "bulrush.bgp" .) .Values.networking.bgp.secrets }}
 - apiGroups: [""]
   resources: [secrets]
   resourceNames: {{ toJson .Values.networking.bgp.secrets }}

@@ -19,7 +19,7 @@ metadata:
   name: bulrush-calico-edit
   labels:
     {{- include "bulrush.labels" (list . "bulrush-users") | nindent 4 }}
-    {{- if (.Values.rbac).aggregateCalicoWrites }}
+    {{- if .Values.rbac.aggregateCalicoWrites }}
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     {{- end }}
 rules:

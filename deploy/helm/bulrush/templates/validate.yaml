@@ -25,21 +25,10 @@
 {{- if and (contains "FELIX_NETWORKINGENABLED" $installed) (ne $wasBgp (eq $mode "bgp")) }}
   {{- fail (printf "networking.mode cannot change in an upgrade; keep networking.mode=%s, or uninstall first: see %s" (ternary "bgp" "vxlan" $wasBgp) (include "bulrush.docsLink" (list . "how-to/pod-networking.md#change-the-networking-mode"))) }}
 {{- end }}
-{{- /*
-0.3.0 turned agent.alwaysFailClosed on for these values. The installed agent shows whether it did. Without access to the
-cluster, an upgrade looks like an install, and a chosen terminateDeniedConnections like the default.
-*/}}
-{{- if and (kindIs "invalid" .Values.agent.alwaysFailClosed) .Values.agent.terminateDeniedConnections .Values.admissionPolicies.mirrorPodConsent }}
-  {{- $variable := `{"name":"FELIX_ALWAYSFAILCLOSED","value":"true"}` }}
-  {{- $mayBeOn := or (contains $variable $installed) (not (include "bulrush.seesCluster" .)) }}
-  {{- if and $mayBeOn (not (contains `"FELIX_ALWAYSFAILCLOSED"` (toJson .Values.agent.extraEnv))) }}
-    {{- fail "agent.alwaysFailClosed needs a value, because it no longer follows from agent.terminateDeniedConnections and admissionPolicies.mirrorPodConsent; set it to true to keep blocking new pods while the cluster has no policy, or to false" }}
-  {{- end }}
-{{- end }}
 {{- if and (eq $mode "bgp") (ne .Values.networking.vxlanMode "Always") }}
   {{- fail "networking.vxlanMode would be ignored, because networking.mode=bgp never encapsulates" }}
 {{- end }}
-{{- range (.Values.networking.bgp).secrets }}
+{{- range .Values.networking.bgp.secrets }}
   {{- if ne $mode "bgp" }}
     {{- fail "networking.bgp.secrets requires networking.mode=bgp" }}
   {{- else if or (hasPrefix "typha-" .) (hasPrefix "bulrush-manager-" .) (hasPrefix "sh.helm." .) }}

@@ -439,14 +439,14 @@ test("gates, taints, revokes and requires validation by default, and each value 
   }
 });
 
-test("asks for agent.alwaysFailClosed if it cannot see whether 0.3.0 inferred it", async () => {
+test("agent.alwaysFailClosed is off unless it is set, also with mirrorPodConsent", async () => {
   const consent = "--set=admissionPolicies.mirrorPodConsent=true";
-  await assert.rejects(render([consent]), /agent.alwaysFailClosed needs a value/);
   for (const [args, expected] of [
     [[`--values=${join(CHART, "values", "hardened.yaml")}`], true],
+    [[consent], false],
+    [[consent, "--set=agent.alwaysFailClosed=null"], false],
     [[consent, "--set=agent.alwaysFailClosed=true"], true],
     [[consent, "--set=agent.alwaysFailClosed=false"], false],
-    [[consent, "--set=agent.terminateDeniedConnections=false"], false],
     [[consent, '--set-json=agent.extraEnv=[{"name":"FELIX_ALWAYSFAILCLOSED","value":"true"}]'], true],
   ] as const)
     assert.equal((await agentSettings(...args)).AlwaysFailClosed, expected, args.join(" "));
