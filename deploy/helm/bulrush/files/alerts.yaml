@@ -5,10 +5,9 @@ groups:
     rules:
       - alert: TyphaDown
         # Avoids up{job=...}, because job names depend on how Prometheus discovers its targets.
-        # During an upgrade, a replica of 0.3.0 has no bulrush_typha_ready.
         # The second condition is a crash loop, whose brief recoveries would restart the delay.
         expr: |-
-          absent(bulrush_typha_ready == 1 or (bulrush_typha_kind_in_sync == 1 unless on (job, instance) bulrush_typha_ready))
+          absent(bulrush_typha_ready == 1)
           or (
             avg_over_time((absent(bulrush_typha_ready == 1) or vector(0))[20m:15s]) > 0.6
             and changes((absent(bulrush_typha_ready == 1) or vector(0))[20m:15s]) >= 4
@@ -22,9 +21,7 @@ groups:
             While Typha is down, agents enforce their last known policy. If the cluster has a policy, new pods have no connectivity.
           runbook_url: docs/how-to/troubleshooting.md#typhadown
       - alert: TyphaDatastoreUnreachable
-        expr: |-
-          max(bulrush_typha_datastore_current) == 0
-          unless on () (bulrush_typha_kind_in_sync == 1 unless on (job, instance) bulrush_typha_ready)
+        expr: max(bulrush_typha_datastore_current) == 0
         for: 2m
         labels:
           severity: critical

@@ -5,6 +5,7 @@ tests:
   - name: a healthy install fires nothing, whatever the scrape jobs are called
     interval: 1m
     input_series:
+      - {series: 'bulrush_typha_ready{job="pods", instance="typha"}', values: 1+0x90}
       - {series: 'bulrush_typha_kind_in_sync{job="pods", instance="typha", kind="KubernetesAdminNetworkPolicy"}', values: 1+0x90}
       - {series: 'bulrush_typha_certificate_expiry_timestamp_seconds{job="pods", instance="typha"}', values: 31536000+0x90}
       - {series: bulrush_manager_problems, values: 1 0+0x89}
@@ -22,7 +23,7 @@ tests:
     interval: 1m
     input_series:
       - {series: bulrush_manager_problems, values: 0+0x20}
-      - {series: bulrush_typha_kind_in_sync, values: 1+0x10}
+      - {series: bulrush_typha_ready, values: 1+0x10}
       - {series: 'bulrush_agent_pod_notices{instance="a", kind="BlockedPod"}', values: 1+0x10}
       - {series: 'bulrush_agent_pod_notices{instance="b", kind="DegradedIdentity"}', values: 9+0x10}
     promql_expr_test:
@@ -36,7 +37,7 @@ tests:
     interval: 1m
     input_series:
       - {series: bulrush_manager_problems, values: 0+0x20}
-      - {series: bulrush_typha_kind_in_sync, values: 1+0x20}
+      - {series: bulrush_typha_ready, values: 1+0x20}
       - {series: 'bulrush_source_connected{instance="a"}', values: 1 0+0x19}
       - {series: 'bulrush_source_connected{instance="b"}', values: 0+0x8 1+0x11}
       - {series: 'bulrush_agent_pod_notices{instance="a", kind="AddressRefused"}', values: 1+0x20}
@@ -52,7 +53,7 @@ tests:
   - name: a lasting address conflict fires one alert, however many replicas report it
     interval: 1m
     input_series:
-      - {series: bulrush_typha_kind_in_sync, values: 1+0x10}
+      - {series: bulrush_typha_ready, values: 1+0x10}
       - {series: 'bulrush_typha_address_conflicts{instance="a", kind="Node", name="x"}', values: 2+0x10}
       - {series: 'bulrush_typha_address_conflicts{instance="b", kind="Node", name="x"}', values: 2+0x10}
     promql_expr_test:
@@ -66,7 +67,7 @@ tests:
     interval: 1m
     input_series:
       - {series: bulrush_manager_problems, values: 0+0x20}
-      - {series: bulrush_typha_kind_in_sync, values: 1+0x10}
+      - {series: bulrush_typha_ready, values: 1+0x10}
       - {series: 'bulrush_agent_protection_problems{instance="a", kind="UnprotectedPod"}', values: 2+0x4 0}
       - {series: 'bulrush_agent_protection_problems{instance="b", kind="TunnelUnavailable"}', values: 1+0x4 0}
       - {series: 'bulrush_agent_protection_problems{instance="c", kind="ForwardingBlocked"}', values: 1+0x4 0}
@@ -94,7 +95,7 @@ tests:
   - name: a missing Typha and an oversized agent fire
     interval: 1m
     input_series:
-      - {series: bulrush_typha_kind_in_sync, values: 1 1 stale}
+      - {series: bulrush_typha_ready, values: 1 1 stale}
       - {series: 'felix_resync_state{job="pods", instance="a"}', values: 3+0x40}
       - {series: 'process_resident_memory_bytes{job="pods", instance="a"}', values: 2000000000+0x40}
     promql_expr_test:
@@ -120,8 +121,9 @@ tests:
   - name: an upgrade, a rollout, a scale-up, a powered-off node and a shadow agent fire no critical alert
     interval: 1m
     input_series:
-      # A replica of 0.3.0 serves while its replacement lists for 8 minutes.
-      - {series: 'bulrush_typha_kind_in_sync{instance="old"}', values: 1x9 stale}
+      # A replica serves while its replacement lists for 8 minutes.
+      - {series: 'bulrush_typha_ready{instance="old"}', values: 1x9 stale}
+      - {series: 'bulrush_typha_datastore_current{instance="old"}', values: 1x9 stale}
       - {series: 'bulrush_typha_ready{instance="a"}', values: 0x8 1x30}
       - {series: 'bulrush_typha_datastore_current{instance="a"}', values: 0x8 1x30}
       - {series: 'bulrush_typha_node_agent_problem{instance="a", node="restarts", reason="missing"}', values: _x12 1x3 stale}
