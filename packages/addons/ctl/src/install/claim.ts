@@ -12,15 +12,6 @@ import { connect, HOOK_FIELD_MANAGER, requestIfFound } from "./kubernetes.ts";
 
 const NAME = "bulrush-manager";
 const DEFAULT_SIZE = "10Gi";
-/**
- * An earlier revision can have the claim in its manifest. Once the chart no longer renders it, Helm and Argo CD delete the
- * claim of that name unless the live object has these annotations, even if the hook has only just created it.
- */
-const KEEP = {
-  "helm.sh/resource-policy": "keep",
-  "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
-  "argocd.argoproj.io/compare-options": "IgnoreExtraneous",
-};
 
 interface ClaimOptions {
   readonly namespace: string;
@@ -49,7 +40,7 @@ export async function ensureClaim(io: CommandIo, { namespace, mode, className, s
 
   const claim = await requestIfFound(`get ${subject}`, core.readNamespacedPersistentVolumeClaim(id));
   if (claim === undefined) {
-    const metadata = { name: NAME, labels: { "app.kubernetes.io/name": "bulrush" }, annotations: KEEP };
+    const metadata = { name: NAME, labels: { "app.kubernetes.io/name": "bulrush" } };
     const resources = { requests: { storage: size ?? DEFAULT_SIZE } };
     const spec = { accessModes: ["ReadWriteOnce"], storageClassName: className, resources };
     // RBAC can restrict the creations of server-side apply by name, unlike those of a POST.
@@ -70,5 +61,5 @@ export async function ensureClaim(io: CommandIo, { namespace, mode, className, s
   // The API server explains an invalid size.
   const grows = size !== undefined && (parseQuantity(size) ?? Infinity) > (parseQuantity(currentSize) ?? 0);
   const spec = { storageClassName: className, ...(grows && { resources: { requests: { storage: size } } }) };
-  await write({ metadata: { annotations: KEEP }, spec }, PatchStrategy.MergePatch, grows ? "enlarged" : "kept");
+  await write({ spec }, PatchStrategy.MergePatch, grows ? "enlarged" : "kept");
 }
