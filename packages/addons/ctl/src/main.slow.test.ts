@@ -32,13 +32,11 @@ test("debug lists the inspection commands, which run only under it", async () =>
   for (const name of ["status", "clac"]) assert.equal((await runCli(["debug", name])).code, 2);
 });
 
-test("a debug command without its parent names it, except in an agent's pod, where the previous release runs it", async () => {
+test("a debug command without its parent names it", async () => {
   const argv = ["selector", "format", "a=='b'"];
   const { code, err } = await runCli(argv);
   assert.equal(code, 2);
   assert.match(err, /bulrushctl debug selector\?\nTry bulrushctl debug selector --help/);
-  const inPod = await runCli(argv, "", { FELIX_FELIXHOSTNAME: "a", KUBERNETES_SERVICE_HOST: "192.0.2.1" });
-  assert.equal(inPod.out, 'a == "b"\n');
 });
 
 test("completion offers only the commands that the help lists", async () => {

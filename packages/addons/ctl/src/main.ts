@@ -17,7 +17,7 @@ export async function main(argv: readonly string[], processIo: ProcessIo): Promi
   let failureCode = 1;
   let failure: string | undefined;
   try {
-    const invocation = await parseCommandLine(withDebug(argv, io.env), COMMANDS);
+    const invocation = await parseCommandLine(withDebug(argv), COMMANDS);
     let code = 0;
     if ("help" in invocation) {
       await io.out.write(invocation.help);
@@ -64,14 +64,9 @@ function discardOnceClosed(output: Output): Output {
   };
 }
 
-/**
- * Adds `debug` to the commands that may omit it. Scripts rely on the bare `convert`. For `--node` and `diagnostics`,
- * bulrushctl 0.3 runs a debug command in the agent's pod by its bare name, and must work with this release's agents.
- */
-function withDebug(argv: readonly string[], env: CommandIo["env"]): readonly string[] {
-  const isAgentPod = env["FELIX_FELIXHOSTNAME"] !== undefined && env["KUBERNETES_SERVICE_HOST"] !== undefined;
-  const mayOmitDebug = argv[0] === "convert" || (isAgentPod && isDebugCommand(argv[0]));
-  return mayOmitDebug ? ["debug", ...argv] : argv;
+/** Adds `debug` to the bare `convert`, on which scripts rely. */
+function withDebug(argv: readonly string[]): readonly string[] {
+  return argv[0] === "convert" ? ["debug", ...argv] : argv;
 }
 
 function isDebugCommand(word: string | undefined): boolean {
