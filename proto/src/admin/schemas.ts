@@ -34,7 +34,7 @@ export const client = v.object({
       "Keys in the client's scope, or in the cache if it has none. A large replica reuses a count for some seconds.",
     ),
   ),
-  sentBytes: v.exactOptional(doc(count, "Bytes of the frames written to this connection, after compression.")),
+  sentBytes: doc(count, "Bytes of the frames written to this connection, after compression."),
 });
 export type ClientView = Infer<typeof client>;
 

@@ -25,6 +25,7 @@ function agent(hostname: string, overrides: Partial<ClientView> = {}): ClientVie
     appliedSequence: 1,
     ...testReport({ protection: { workloads: 2, problems: [], omitted: 0 } }),
     lagMs: 0,
+    sentBytes: 0,
     duplicate: false,
     ...overrides,
   };

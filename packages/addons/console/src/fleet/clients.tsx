@@ -16,7 +16,7 @@ type Client = FleetClientsView["clients"][number];
 const SORTS = [
   { id: "lag", title: "Lag", valueOf: clientLagMs },
   { id: "keys", title: "Keys", valueOf: ({ scopeKeys }: Client) => scopeKeys ?? -1 },
-  { id: "bytes", title: "Sent", valueOf: ({ sentBytes }: Client) => sentBytes ?? -1 },
+  { id: "bytes", title: "Sent", valueOf: ({ sentBytes }: Client) => sentBytes },
 ] as const;
 const COLUMNS = ["Node", "Typha", "Stream", "Version", "Lag", "Connected", "Keys", "Sent"];
 
@@ -62,7 +62,7 @@ export function Clients(): JSX.Element {
             <td class="number">
               <Keys client={client} />
             </td>
-            <td class="number">{client.sentBytes === undefined ? "–" : formatBytes(client.sentBytes)}</td>
+            <td class="number">{formatBytes(client.sentBytes)}</td>
           </tr>
         )}
       </Table>

@@ -23,7 +23,7 @@ const SORT_KEYS = {
   node: () => 0,
   lag: clientLagMs,
   keys: ({ scopeKeys }) => scopeKeys ?? -1,
-  bytes: ({ sentBytes }) => sentBytes ?? -1,
+  bytes: ({ sentBytes }) => sentBytes,
 } satisfies Record<string, (client: Client) => number>;
 type Column = keyof typeof SORT_KEYS;
 const COLUMN_OF_FIELD = new Map([
@@ -53,7 +53,7 @@ export async function printClients(clients: readonly Client[], format: TableForm
     String(client.appliedSequence ?? "-"),
     `${clientLagMs(client)} ms`,
     String(client.scopeKeys ?? "-"),
-    client.sentBytes === undefined ? "-" : formatBytes(client.sentBytes),
+    formatBytes(client.sentBytes),
   ]);
   await io.out.write("\n");
   await printTable(io, format, CLIENTS, rows);
