@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { json } from "node:stream/consumers";
 import { test } from "node:test";
 import { startTestManager } from "@bulrush/manager/testing";
-import type { FlowDecision, FlowGap, FlowPeer, FlowRecord, RecordedFlow } from "@bulrush/proto/flows";
+import type { FlowDecision, FlowGap, FlowPeer, FlowQuery, FlowRecord, RecordedFlow } from "@bulrush/proto/flows";
 import { testFlow, testPeer, testRecord } from "@bulrush/proto/testing";
 import { runCli } from "../testing/run-cli.ts";
 
@@ -95,6 +99,29 @@ test("flows filters by time, workload, verdict, policy and node", async () => {
   }
   for (const options of ["--port http", "--since 5", "--since 1h --until 2h", "--verdict drop", "--follow"])
     assert.equal((await run(options)).code, 2, options);
+});
+
+test("a row of a node or a policy has the other end's denial, and JSON has only the matching flow", async (t) => {
+  const sent = testFlow(JOB, WEB, { answered: 0, node: "b", decision: ALLOW });
+  const denied = testFlow(JOB, WEB, { answered: 0, node: "a", direction: "ingress", decision: DENY });
+  const manager = createServer((request, response) => {
+    // bulrushctl first checks that the server is a manager.
+    if (request.method === "GET") return void response.end("{}");
+    void json(request).then((query) => {
+      const flows = (query as FlowQuery).bothEnds ? [sent, denied] : [sent];
+      response.end(JSON.stringify(testRecord(flows)));
+    });
+  });
+  t.after(() => manager.close());
+  await once(manager.listen(0, "127.0.0.1"), "listening");
+  const { port } = manager.address() as AddressInfo;
+
+  for (const filter of ["--node=b", "--policy=shop/db"]) {
+    const argv = ["flows", filter, `--admin=http://127.0.0.1:${port}`];
+    assert.match((await runCli(argv)).out, /^batch\/job +shop\/web +80\/TCP +deny /m, filter);
+    const { flows } = JSON.parse((await runCli([...argv, "-o=json"])).out) as FlowRecord;
+    assert.deepEqual(flows, [sent], filter);
+  }
 });
 
 test("flows reads its own output, sums exported lines, and reports a line that was cut off", async () => {

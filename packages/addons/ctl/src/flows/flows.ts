@@ -30,6 +30,7 @@ export const flows: Command = withOutputFormat({
     "List the allowed and denied connections that the nodes recorded, latest last, with the verdict and the deciding rule. -o wide adds the Service, the times, the rate of a denial, and the rules of both ends. The observed period, its coverage and its gaps go to standard error.",
     "COUNT is the number of connections, or for a denial, of sampled packets, in the observed period. That is rounded out to five minutes, or further back to hours and days. With --follow, a row is printed again when it changes.",
     "The VERDICT of a denial says how long it has lasted, or that it is idle after five minutes without an attempt. Once policy allows the connection, it is `deny (now allowed)` until the denials stop, and then `fixed`. If the deciding policy or an end's labels changed just before a denial, a note below the table says so.",
+    "With --node or --policy, a row also has the verdict of the connection's other end, unless the flows come from a file. JSON has only the flows that match.",
     "The default namespace does not apply to a file, on a standalone host, or if a filter names a namespace, a node or an address.",
     "-o json prints the record, which the --flows option of this command, diff, suggest and rules can read. With --follow, it prints the totals of each changed flow on one line.",
   ],
@@ -59,8 +60,11 @@ export const flows: Command = withOutputFormat({
       source.kind === "cluster" ? await selectedNamespace(args, io) : undefined,
     );
     const period = isFollowing && !args.has("since") ? { sinceMs: Date.now() - FOLLOW_HISTORY_MS } : {};
+    // A row's verdict depends on both ends of a connection. JSON has each end's flow with its own verdict.
+    const selectsOneEnd = query.node !== undefined || query.policy !== undefined;
+    const ends = selectsOneEnd && isTableFormat(format) ? { bothEnds: true } : {};
     const read = async (): Promise<FlowRecord> => {
-      const answer = await source.read({ ...query, ...period });
+      const answer = await source.read({ ...query, ...period, ...ends });
       return { ...answer, flows: select(answer.flows) };
     };
     const record = await read();
