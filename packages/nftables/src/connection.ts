@@ -1,5 +1,5 @@
-import type { TableRef } from "./operation.ts";
-import type { ChainReadback, CountedRule, KnownElements, SetReadback, TableReadback } from "./readback.ts";
+import type { ExpiringElement, TableRef } from "./operation.ts";
+import type { ChainReadback, CountedRule, KnownElements, TableReadback } from "./readback.ts";
 import type { TableFamily } from "./state.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -59,11 +59,11 @@ export interface NftConnection {
    */
   rules(family: TableFamily, name: string, chain?: string): CountedRule[];
   /**
-   * Lists the sets with timeouts of a table. Unlike {@link readTable}, this tolerates concurrent changes, which are
+   * Lists the elements of a set with timeouts. Unlike {@link readTable}, this tolerates concurrent changes, which are
    * frequent for such sets: elements that are added or deleted during the call may or may not be listed. Returns an
-   * empty list if the table does not exist. Throws a NetlinkError if a dump fails.
+   * empty list if the set does not exist. Throws a NetlinkError if a dump fails.
    */
-  timeoutSets(family: TableFamily, name: string): SetReadback[];
+  expiringElements(family: TableFamily, table: string, set: string): readonly ExpiringElement[];
   /** Returns whether a table exists and is not dormant. Throws a NetlinkError. */
   isActive(family: TableFamily, name: string): boolean;
   /** Lists the tables of every supported family. Throws a NetlinkError if the listing fails. */

@@ -59,13 +59,12 @@ export type NftOperation =
   | { readonly kind: "add-set"; readonly table: TableRef; readonly set: SetShape }
   | { readonly kind: "delete-set"; readonly table: TableRef; readonly set: string }
   | { readonly kind: "flush-set"; readonly table: TableRef; readonly set: string }
-  /** Adds elements to a set. A duplicate is ignored, with its comment. Fails with ENOENT if the set does not exist. */
+  /** Adds elements to a set. A duplicate is ignored. Fails with ENOENT if the set does not exist. */
   | {
       readonly kind: "add-elements";
       readonly table: TableRef;
       readonly set: SetShape;
       readonly elements: readonly string[];
-      readonly comments?: ElementComments;
     }
   /** Removes elements from a set. Fails with ENOENT if any element is missing. */
   | {
@@ -88,9 +87,6 @@ export type NftOperation =
       readonly map: MapShape;
       readonly keys: readonly string[];
     };
-
-/** Comments by element. Only the elements of a set without intervals have them. */
-export type ElementComments = ReadonlyMap<string, string>;
 
 /** A named object in a table. */
 interface ObjectRef {

@@ -1,4 +1,4 @@
-import type { ElementComments, ExpiringElement, RuleHandle } from "./operation.ts";
+import type { RuleHandle } from "./operation.ts";
 import type { BaseChain, KeyField, TableFamily } from "./state.ts";
 import type { Verdict } from "./statement.ts";
 
@@ -61,16 +61,10 @@ export interface SetReadback {
   readonly interval: boolean;
   /** The maximum number of elements. Absent if the set is unbounded. */
   readonly size?: number;
+  /** Set if the elements expire. `elements` is then empty: see `NftConnection.expiringElements`. */
   readonly timeout?: true;
-  /**
-   * The elements of a set with timeouts, each with its remaining time. Only `timeoutSets` reads them. `elements` is
-   * empty for such a set.
-   */
-  readonly expiring?: readonly ExpiringElement[];
   /** The elements in the canonical text of {@link SetState}. A range that is not a CIDR appears as "first-last". */
   readonly elements: ReadonlySet<string>;
-  /** Absent if no element that was read has a comment. */
-  readonly comments?: ElementComments;
 }
 
 /** A verdict map read from the kernel. */

@@ -38,8 +38,20 @@ export interface RuleState {
   readonly comment?: string;
 }
 
-/** The nft type of a set key field. `ifname` is at most 15 bytes, and `mark` is 32 bits. */
-export type KeyField = "ipv4_addr" | "ipv6_addr" | "ether_addr" | "inet_proto" | "inet_service" | "ifname" | "mark";
+/**
+ * The nft type of a set key field. `ifname` is at most 15 bytes, and `mark` is 32 bits. `ct_id` can be concatenated only
+ * with `iface_index`: see typeof-key.ts.
+ */
+export type KeyField =
+  | "ipv4_addr"
+  | "ipv6_addr"
+  | "ether_addr"
+  | "inet_proto"
+  | "inet_service"
+  | "ifname"
+  | "mark"
+  | "iface_index"
+  | "ct_id";
 
 /**
  * The desired state of a set. Elements must be in canonical text: "10.0.0.1" for an address (never "/32"),

@@ -25,27 +25,37 @@ export type PayloadField =
   | "arp saddr ip";
 
 /**
- * A packet metadata field. `mark` is 32 bits, `iif` is an interface index or 0, and `nfproto` is "ipv4" or "ipv6".
+ * A packet metadata field. `mark` is 32 bits, `iif` and `oif` are interface indexes or 0, `length` is the packet's size in
+ * bytes, and `nfproto` is "ipv4" or "ipv6".
  * `skuid` is the user ID of the packet's socket; a rule that reads it does not match a packet without a socket.
  */
-export type MetaKey = "mark" | "priority" | "iif" | "iifname" | "oifname" | "skuid" | "l4proto" | "nfproto";
+export type MetaKey =
+  | "length"
+  | "mark"
+  | "priority"
+  | "iif"
+  | "oif"
+  | "iifname"
+  | "oifname"
+  | "skuid"
+  | "l4proto"
+  | "nfproto";
 
 /**
  * A field of the packet's conntrack entry. `state` and `status` are bitmasks of {@link CT_STATE} and {@link CT_STATUS};
  * `direction` is "original" or "reply". The original destination is the one before DNAT, and the reply source the one
  * after it. The status and the mark have no direction, so the kernel refuses `original status` and `original mark`.
- * Those keys only serve to probe it.
+ * Those keys only serve to probe it. `id` is a 32-bit hash of the entry. For ICMP, `proto-dst` has the type and the code.
  */
 export type CtKey =
   | "state"
   | "status"
   | "mark"
   | "direction"
+  | "id"
   | `original ${"status" | "mark"}`
-  | `original ${"ip" | "ip6"} daddr`
-  | `reply ${"ip" | "ip6"} saddr`
-  | "original proto-dst"
-  | "reply proto-src";
+  | `${"original" | "reply"} ${"ip" | "ip6"} ${"saddr" | "daddr"}`
+  | `${"original" | "reply"} proto-${"src" | "dst"}`;
 
 /** The left-hand side of a match: the packet property to test. */
 export type Operand =
@@ -158,6 +168,13 @@ export type Statement =
   | { readonly kind: "masquerade"; readonly fullyRandom: boolean; readonly ports?: NumberRange }
   /** Applies SNAT or DNAT to one IPv4 or IPv6 address. Without the inclusive range `ports`, the port is preserved. */
   | { readonly kind: "nat"; readonly type: "snat" | "dnat"; readonly address: string; readonly ports?: NumberRange }
+  /** Replaces the flags of a TCP packet with RST. The rule must match only TCP. */
+  | { readonly kind: "set-reset-flag" }
+  /**
+   * Gives a TCP packet the destination address and port of one direction of its conntrack entry, which undoes NAT. The
+   * rule must match only TCP packets of the given IP version.
+   */
+  | { readonly kind: "restore-destination"; readonly family: 4 | 6; readonly direction: "original" | "reply" }
   /** Sets the DSCP field (0 to 63). The rule must match only packets of the given IP version. */
   | { readonly kind: "set-dscp"; readonly family: 4 | 6; readonly dscp: number };
 
@@ -165,4 +182,4 @@ export type Statement =
 export const CT_STATE = { invalid: 1, established: 2, related: 4, new: 8, untracked: 64 } as const;
 
 /** Bits of `ct status` (nf_conntrack_common.h). */
-export const CT_STATUS = { confirmed: 0x8, dnat: 0x20 } as const;
+export const CT_STATUS = { expected: 0x1, assured: 0x4, confirmed: 0x8, snat: 0x10, dnat: 0x20 } as const;

@@ -1,4 +1,4 @@
-import type { ElementComments, MapShape, NftOperation, RuleHandle, SetShape, TableRef } from "./operation.ts";
+import type { MapShape, NftOperation, RuleHandle, SetShape, TableRef } from "./operation.ts";
 import type { BaseChain, RuleState } from "./state.ts";
 import type { Verdict } from "./statement.ts";
 
@@ -81,9 +81,9 @@ export class Transaction {
   }
 
   /** Adds elements to a set. Does nothing if the list is empty. */
-  addElements(table: TableRef, set: SetShape, elements: readonly string[], comments?: ElementComments): this {
+  addElements(table: TableRef, set: SetShape, elements: readonly string[]): this {
     if (elements.length === 0) return this;
-    return this.push({ kind: "add-elements", table, set, elements, ...(comments && { comments }) });
+    return this.push({ kind: "add-elements", table, set, elements });
   }
 
   /** Removes elements from a set. Does nothing if the list is empty. */

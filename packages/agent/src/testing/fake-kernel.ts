@@ -28,7 +28,7 @@ export class FakeKernel {
             apply: () => [],
             close: () => {},
           },
-          conntrack: { *addresses() {}, *flowsOf() {}, forEachFlow() {}, entriesWhere: () => [] },
+          conntrack: { *addresses() {}, *flowsOf() {}, forEachFlow() {} },
           files: { read: () => undefined, list: () => [], write: () => {}, remove: () => {} },
           sysctls: { read: () => "0", write: () => {} },
           openNftWatch: () => ({ pause: () => {}, resume: () => {}, close: () => Promise.resolve() }),

@@ -1,6 +1,6 @@
 import { base64Url, sha224 } from "@bulrush/base";
 import type { Protocol } from "@bulrush/model";
-import { type IPSetType, NODE_SET_PREFIX } from "@bulrush/proto";
+import { type IPSetType, NODE_SET_PREFIX, SERVICE_SET_PREFIX } from "@bulrush/proto";
 import { parseSelector, type Selector } from "@bulrush/selector";
 
 /** The protocol of a named port match. "any" matches the port name for all protocols. */
@@ -70,7 +70,8 @@ export function localSet<T extends SelectorSetSpec | NamedPortSetSpec>(spec: T):
 }
 
 export function serviceSet(service: string, withPorts: boolean): ServiceSetSpec {
-  return { kind: "service", id: setId(withPorts ? "svc" : "svcnoport", service), service, withPorts };
+  const prefix = withPorts ? SERVICE_SET_PREFIX.withPorts : SERVICE_SET_PREFIX.withoutPorts;
+  return { kind: "service", id: setId(prefix, service), service, withPorts };
 }
 
 export function nodeSet(selector: Selector): NodeSetSpec {

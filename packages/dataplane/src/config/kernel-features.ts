@@ -245,7 +245,7 @@ export const KERNEL_FEATURES: Readonly<Record<KernelFeature, FeatureRow>> = {
   dscp: {
     option: "packet modification, which a user namespace forbids",
     probe: inIpv4({ kind: "set-dscp", family: 4, dscp: 1 }),
-    loss: "DSCP marks are ignored.",
+    loss: "DSCP marks are ignored. Revocation resets an end of a connection only when that end sends.",
     isUsed: ({ dscp }) => dscp,
   },
 };
@@ -290,6 +290,8 @@ const STATEMENT_NEEDS: Needs<Statement> = {
   queue: ({ xt }) => (xt ? "xt-queue" : "queue"),
   "xt-udp": () => "xt-udp",
   "set-dscp": () => "dscp",
+  "set-reset-flag": () => "dscp",
+  "restore-destination": () => "dscp",
 };
 
 function operandNeeds(operand: Operand, family: TableFamily): KernelFeature {

@@ -32,6 +32,10 @@ export class BackgroundScan {
     this.#host = host;
   }
 
+  get isRunning(): boolean {
+    return this.#isRunning;
+  }
+
   /**
    * Runs the first step now, and each further step in its own event loop iteration. Does nothing while a scan is
    * running. Calls `onDoubt` if the scan returns false or throws, and then requests an apply unless that happened in

@@ -4,7 +4,7 @@ import { formatRuleset, NFT_ERROR_CODES, type NftConnection, NftError } from "@b
 import { FakeNft } from "@bulrush/nftables/testing";
 import type { ToDataplane } from "@bulrush/proto";
 import { KERNEL_FEATURES } from "../config/kernel-features.ts";
-import { enforcementRecord } from "../features/flow-recheck/first-install.ts";
+import { enforcementRecord } from "../features/policy/enforcement-record.ts";
 import { renderRuleset } from "../features/policy/render-ruleset.ts";
 import { testConfig } from "../testing/config.ts";
 import { FakeHost } from "../testing/fake-host.ts";

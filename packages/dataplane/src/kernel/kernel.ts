@@ -19,7 +19,7 @@ import type { FirewallReader, NftConnection, NftWatch, NftWatchOptions } from "@
 export type RouteAccess = Omit<RouteConnection, "write">;
 
 /** The conntrack operations that the dataplane uses. */
-export type FlowAccess = Pick<ConntrackConnection, "addresses" | "flowsOf" | "forEachFlow" | "entriesWhere">;
+export type FlowAccess = Pick<ConntrackConnection, "addresses" | "flowsOf" | "forEachFlow">;
 
 /** The sockets from which flows are recorded. */
 export interface FlowSockets {

@@ -1,15 +1,12 @@
 import type { DataplaneEvents } from "../api/handle.ts";
 import { HostRole } from "../core/host-role.ts";
 import type { Host, Reconciler } from "../core/reconciler.ts";
+import { ReleasedAddresses } from "../features/address-reuse/released-addresses.ts";
 import { DomainNames } from "../features/domain-names/domain-names.ts";
 import { EndpointStatuses } from "../features/endpoint-status/endpoint-statuses.ts";
 import { HostCheck } from "../features/endpoint-status/host-check.ts";
+import { EnforcedPolicy } from "../features/flow-evaluation/enforced-policy.ts";
 import { FlowLog } from "../features/flow-log/flow-log.ts";
-import { blocklistDrops, blocklistTable } from "../features/flow-recheck/blocklist-table.ts";
-import { recordFirstInstall } from "../features/flow-recheck/first-install.ts";
-import { FlowRecheck, type InputStatus } from "../features/flow-recheck/flow-recheck.ts";
-import { ReleasedAddresses } from "../features/flow-recheck/released-addresses.ts";
-import { hasFelixIptablesRules } from "../features/iptables/felix-rules.ts";
 import { IptablesTakeover } from "../features/iptables/iptables-takeover.ts";
 import { ChecksumOffload } from "../features/overlay/checksum-offload.ts";
 import { ClusterRoutes } from "../features/overlay/cluster-routes.ts";
@@ -31,6 +28,7 @@ import { STARTUP_TABLE, TemporaryRulesRemoval } from "../features/policy/startup
 import { TunnelDiscovery } from "../features/policy/tunnel-discovery.ts";
 import { ForwardingCheck } from "../features/protection/forwarding-check.ts";
 import { BandwidthManager } from "../features/qos/bandwidth-manager.ts";
+import { type InputStatus, Revocation } from "../features/revocation/revocation.ts";
 import { PodRoutes } from "../features/routes/pod-routes.ts";
 import { RoutesManager } from "../features/routes/routes-manager.ts";
 import { HostSysctls } from "../features/sysctls/host-sysctls.ts";
@@ -62,16 +60,16 @@ interface Reconcilers {
  * Creates all reconcilers. Each one can read the messages, the interfaces and the workload endpoints.
  * The diagram shows all other data that flows between them.
  *
- *     pod-discovery ──pod network──> policy ─┬─ tables, enforcement gaps ──> flow-recheck
+ *     pod-discovery ──pod network──> policy ─┬─ tables <──exceptions──────> revocation
  *       ├──> workload endpoints       ^      ├─ tables, host endpoints ────> host-check
  *       └──> packet-hold ──table──────┤      ├─ tables <──DNS queue, sets─> domain-names
  *     tunnel-discovery ──devices──────┘      ├─ features in use ───────────> kernel-check
  *                                            └─ host endpoints ───┐
  *                                                                 v
  *     vxlan ──peers──> cluster-routes ──────> routes ──> endpoint-status <── interface-sysctls
- *     pod-discovery, routes ──stale addresses──> released-addresses ──flows to judge──> flow-recheck
+ *     pod-discovery, routes ──stale addresses──> released-addresses
  *     underlay ──MTUs──> cluster-routes, vxlan, ipip, wireguard, mtu-file, tunnel-check
- *     flow-recheck ──enforced policy──> flow-log <──resolutions── domain-names
+ *     enforced-policy ──> revocation, released-addresses, flow-log <──resolutions── domain-names
  *     packet-hold ──dropped packets──> flow-log ──samples──> drop-watch
  *     host-role ──> host-sysctls, host-check
  *     vxlan, ipip ──devices──> checksum-offload, tunnel-interfaces
@@ -88,28 +86,17 @@ export function createReconcilers(
   const { config, endpoints, interfaces } = host;
   const families = enabledFamilies(config);
 
-  const policy: PolicyReconciler = new PolicyReconciler(
-    host,
-    {
-      onGap: () => recheck.noteEnforcementGap(),
-      hasOtherEnforcer: () => hasFelixIptablesRules(host.kernel),
-      recordFirstInstall: () => recordFirstInstall(host),
-    },
-    families.map(blocklistTable),
-  );
+  const policy = new PolicyReconciler(host);
   const domainNames = new DomainNames(host, policy);
-  const recheck = new FlowRecheck(host, policy, inputs, (flow, patterns) => domainNames.isResolved(flow, patterns));
-  policy.onExternalChange.add(() => recheck.restoreBlocks());
-  const released: ReleasedAddresses = new ReleasedAddresses(
-    host,
-    recheck,
-    () => pods.discovery?.network.allocation ?? [],
+  const enforced = new EnforcedPolicy(host, policy.managers, (flow, patterns) =>
+    domainNames.isResolved(flow, patterns),
   );
+  const revocation = new Revocation(host, policy, enforced, inputs);
+  const released = new ReleasedAddresses(host, enforced);
   const pods = new PodAttachments(host, discovery, policy, released);
   const drops = new DropWatch(host, policy.managers, [
     [{ family: "inet", name: STARTUP_TABLE }, dropChain("startup-block")],
     [{ family: "inet", name: BOOT_TABLE }, dropChain("boot-guard")],
-    ...families.flatMap(blocklistDrops),
   ]);
   policy.onRendered.add(() => drops.countChanging());
   const onHoldDrop: FlowLog["onDrop"] = (name, packet) => flowLog?.onDrop(name, packet);
@@ -128,7 +115,7 @@ export function createReconcilers(
     sockets &&
     new FlowLog(host, {
       sockets,
-      policy: recheck.policy,
+      policy: enforced,
       replyTable: policy.managers.replyTable,
       copiesReplies: () => policy.programmer.programs(policy.managers.replyTable),
       domainNames,
@@ -142,6 +129,7 @@ export function createReconcilers(
 
   const steps: Step[] = [
     { name: "host-role", reconciler: role },
+    { name: "enforced-policy", reconciler: enforced },
 
     // The following reconcilers run before the policy rules change. A reused pod address must first lose its route and
     // conntrack entries, because the new pod's chains accept established flows.
@@ -154,7 +142,8 @@ export function createReconcilers(
     { name: "address-purge", reconciler: { apply: (context) => released.purge(context) }, inPartialApply: true },
     { name: "domain-names", reconciler: domainNames, inPartialApply: true },
     { name: "flow-log-table", reconciler: { apply: () => flowLog?.updateTable(pods.discovery?.network) } },
-    { name: "drop-counts", reconciler: { apply: () => drops.countOthers(recheck.hasBlockedFlows) } },
+    { name: "drop-counts", reconciler: { apply: () => drops.countOthers() } },
+    { name: "revocation", reconciler: revocation, inPartialApply: true },
 
     // The policy reconciler throws if it cannot program the nftables rules, so later reconcilers can assume that the
     // rules are in place.
@@ -170,14 +159,13 @@ export function createReconcilers(
     { name: "startup-block", reconciler: new TemporaryRulesRemoval(STARTUP_TABLE) },
     { name: "boot-guard", reconciler: bootGuard },
 
-    // Forwarding sysctls, routes and devices let traffic in, so they are programmed after the policy rules. Established
-    // flows are rechecked against policy after the routes are programmed, because the routes identify each flow's
-    // interfaces.
+    // Forwarding sysctls, routes and devices let traffic in, so they are programmed after the policy rules. Flows are
+    // evaluated after that, because the routes identify each flow's interfaces.
     { name: "host-sysctls", reconciler: new HostSysctls(config, role), refresh: "interfaces" },
     ...[...vxlan.values()].map((reconciler) => ({ name: "vxlan", reconciler })),
     { name: "routes", reconciler: routes },
     { name: "pod-routes", reconciler: config.NetworkingEnabled ? new PodRoutes(host) : {} },
-    { name: "flow-recheck", reconciler: recheck, inPartialApply: true },
+    { name: "revocation-report", reconciler: { apply: (context) => revocation.report(context) }, inPartialApply: true },
     { name: "released-addresses", reconciler: released, inPartialApply: true },
     { name: "ipip", reconciler: ipip },
     { name: "tunnel-interfaces", reconciler: new TunnelInterfaces([...vxlan.values(), ipip], detectLinkUp) },

@@ -1,7 +1,7 @@
 import { closing } from "@bulrush/base";
 import { type FirewallReader, type FirewallChainRef, type TableRef } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
-import { hasEnforcedPolicy } from "../features/flow-recheck/first-install.ts";
+import { hasEnforcedPolicy } from "../features/policy/enforcement-record.ts";
 import { openHostKernel } from "../kernel/host-kernel.ts";
 import { checkKernelSupport, type KernelSupport } from "../kernel/kernel-support.ts";
 

@@ -12,7 +12,7 @@ const EXEMPT = [
   /^filter-cali-reject: /,
   /^[\w-]+: meta mark & (\w+) == \1 counter drop$/,
   // The agent's own messages to the kernel end here.
-  /^cali-dns-OUTPUT-LATE: /,
+  /^(?:cali-dns-OUTPUT-LATE|conn-LEASE): /,
 ];
 
 /** Fails if the rule drops or rejects packets, and is neither a policy's verdict nor in the chain of a built-in drop. */

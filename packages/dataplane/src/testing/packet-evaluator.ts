@@ -164,6 +164,8 @@ export class PacketEvaluator {
         case "nat":
         case "masquerade":
         case "queue":
+        case "restore-destination":
+        case "set-reset-flag":
         case "xt-udp":
           // The packet evaluator does not simulate NAT, queues or iptables extensions, so the verdict is unknown.
           return "unknown";
@@ -216,6 +218,8 @@ export class PacketEvaluator {
         return {
           mark,
           iif: undefined,
+ oif: undefined,
+ length: undefined,
           iifname: packet.inInterface,
           oifname: packet.outInterface,
           l4proto: protocolLiteral({ number: packet.protocol }),

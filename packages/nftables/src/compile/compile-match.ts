@@ -86,7 +86,7 @@ function recordProtocol(builder: RuleBuilder, left: SingleOperand, value: number
   else if (left.key === "nfproto") builder.nfproto = value;
 }
 
-/** Compiles a CIDR match. A byte-aligned prefix loads only its own bytes; other lengths, including /0, use a mask. */
+/** Compiles a CIDR match. A byte-aligned prefix compares only its own bytes; other lengths, including /0, use a mask. */
 function compileCidr(builder: RuleBuilder, left: SingleOperand, text: string, negated: boolean): void {
   const cidr = parseCidr(text);
   if (cidr === undefined) throw invalid("CIDR", text);
@@ -97,9 +97,8 @@ function compileCidr(builder: RuleBuilder, left: SingleOperand, text: string, ne
   loadOperand(builder, left);
   const wholeBytes = cidr.prefixLength / 8;
   if (cidr.prefixLength > 0 && Number.isInteger(wholeBytes)) {
-    const load = builder.expressions.pop();
-    if (load?.name !== "payload") throw invalid("match: a CIDR requires a payload operand, but got", left.kind);
-    builder.expressions.push({ ...load, length: wholeBytes });
+    const load = builder.expressions.at(-1);
+    if (load?.name === "payload") builder.expressions.splice(-1, 1, { ...load, length: wholeBytes });
     compare(builder, address.subarray(0, wholeBytes), negated);
     return;
   }

@@ -33,6 +33,9 @@ const IS_UDP = {
   op: "==",
   right: { kind: "value", value: "udp" },
 } as const;
+/** From RFC 9293, section 3.1. */
+const TCP_RST = 4;
+const TCP_CHECKSUM_OFFSET = 16;
 const UNIT_SECONDS = { second: 1, minute: 60, hour: 3600, day: 86400 } as const;
 const LOG_LEVEL = { warn: 4, info: 6 } as const;
 /** Maximum log prefix length: NF_LOG_PREFIXLEN minus the terminating NUL. */
@@ -123,6 +126,12 @@ function compileStatement(builder: RuleBuilder, statement: Statement): void {
     case "nat":
       compileNat(out, statement);
       return;
+    case "set-reset-flag":
+      compileSetResetFlag(out);
+      return;
+    case "restore-destination":
+      compileRestoreDestination(builder, statement);
+      return;
     case "set-dscp":
       compileSetDscp(out, statement.family, statement.dscp);
       return;
@@ -189,6 +198,28 @@ function loadPorts(out: Expression[], used: number, ports: NumberRange | undefin
   if (ports.first === ports.last) return { first, last: first };
   out.push({ name: "immediate", dreg: first + 1, data: bigEndian(ports.last, 2) });
   return { first, last: first + 1 };
+}
+
+/** Rewrites byte 13 of the TCP header. The checksum covers 16-bit words, so byte 12 is written back too. */
+function compileSetResetFlag(out: Expression[]): void {
+  const location = { register: REG_1, base: "transport", offset: 12, length: 2 } as const;
+  out.push(
+    { name: "payload", direction: "load", ...location },
+    maskAndXor(REG_1, Uint8Array.of(0xff, 0), Uint8Array.of(0, TCP_RST)),
+    { name: "payload", direction: "write", ...location, checksumOffset: TCP_CHECKSUM_OFFSET },
+  );
+}
+
+function compileRestoreDestination(
+  builder: RuleBuilder,
+  { direction, family }: Extract<Statement, { kind: "restore-destination" }>,
+): void {
+  const write = { name: "payload", direction: "write", register: REG_1 } as const;
+  const address = family === 4 ? { offset: 16, length: 4, checksumOffset: 10 } : { offset: 24, length: 16 };
+  loadOperand(builder, { kind: "ct", key: `${direction} ${family === 4 ? "ip" : "ip6"} daddr` });
+  builder.expressions.push({ ...write, base: "network", ...address, isPseudoHeader: true });
+  loadOperand(builder, { kind: "ct", key: `${direction} proto-dst` });
+  builder.expressions.push({ ...write, base: "transport", offset: 2, length: 2, checksumOffset: TCP_CHECKSUM_OFFSET });
 }
 
 /** Rewrites the DSCP bits in the first two bytes of the IP header. Only IPv4 has a header checksum to update. */

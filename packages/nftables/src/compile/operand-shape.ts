@@ -118,9 +118,11 @@ function meta(key: MetaKey, bytes: number, datatype: number, encode: OperandShap
 }
 
 const METAS: Readonly<Record<MetaKey, OperandShape>> = {
+  length: meta("length", 4, DATATYPE.integer, unsignedEncoder("length", 4, "host")),
   mark: meta("mark", 4, DATATYPE.mark, unsignedEncoder("mark", 4, "host")),
   priority: meta("priority", 4, DATATYPE.classid, unsignedEncoder("priority", 4, "host")),
   iif: meta("iif", 4, DATATYPE.iface_index, unsignedEncoder("interface index", 4, "host")),
+  oif: meta("oif", 4, DATATYPE.iface_index, unsignedEncoder("interface index", 4, "host")),
   iifname: meta("iifname", 16, DATATYPE.ifname, interfaceName),
   oifname: meta("oifname", 16, DATATYPE.ifname, interfaceName),
   skuid: meta("skuid", 4, DATATYPE.uid, unsignedEncoder("user ID", 4, "host")),
@@ -143,10 +145,13 @@ function ct(
   };
 }
 
+const portNumber = unsignedEncoder("port", 2, "big");
+
 const CTS: Readonly<Record<CtKey, OperandShape>> = {
   state: ct({ key: CT_KEY.state }, 4, DATATYPE.ct_state, unsignedEncoder("ct state", 4, "host")),
   status: ct({ key: CT_KEY.status }, 4, DATATYPE.ct_status, unsignedEncoder("ct status", 4, "host")),
   mark: ct({ key: CT_KEY.mark }, 4, DATATYPE.mark, unsignedEncoder("ct mark", 4, "host")),
+  id: ct({ key: CT_KEY.id }, 4, DATATYPE.integer, unsignedEncoder("ct id", 4, "host")),
   direction: ct(
     { key: CT_KEY.direction },
     1,
@@ -160,17 +165,18 @@ const CTS: Readonly<Record<CtKey, OperandShape>> = {
     unsignedEncoder("ct status", 4, "host"),
   ),
   "original mark": ct({ key: CT_KEY.mark, tuple: 0 }, 4, DATATYPE.mark, unsignedEncoder("ct mark", 4, "host")),
+  "original ip saddr": ct({ key: CT_KEY.saddr4, tuple: 0 }, 4, DATATYPE.ipv4_addr, ipv4Address),
   "original ip daddr": ct({ key: CT_KEY.daddr4, tuple: 0 }, 4, DATATYPE.ipv4_addr, ipv4Address),
+  "original ip6 saddr": ct({ key: CT_KEY.saddr6, tuple: 0 }, 16, DATATYPE.ipv6_addr, ipv6Address),
   "original ip6 daddr": ct({ key: CT_KEY.daddr6, tuple: 0 }, 16, DATATYPE.ipv6_addr, ipv6Address),
+  "original proto-src": ct({ key: CT_KEY.sport, tuple: 0 }, 2, DATATYPE.inet_service, portNumber),
+  "original proto-dst": ct({ key: CT_KEY.dport, tuple: 0 }, 2, DATATYPE.inet_service, portNumber),
   "reply ip saddr": ct({ key: CT_KEY.saddr4, tuple: 1 }, 4, DATATYPE.ipv4_addr, ipv4Address),
+  "reply ip daddr": ct({ key: CT_KEY.daddr4, tuple: 1 }, 4, DATATYPE.ipv4_addr, ipv4Address),
   "reply ip6 saddr": ct({ key: CT_KEY.saddr6, tuple: 1 }, 16, DATATYPE.ipv6_addr, ipv6Address),
-  "reply proto-src": ct({ key: CT_KEY.sport, tuple: 1 }, 2, DATATYPE.inet_service, unsignedEncoder("port", 2, "big")),
-  "original proto-dst": ct(
-    { key: CT_KEY.dport, tuple: 0 },
-    2,
-    DATATYPE.inet_service,
-    unsignedEncoder("port", 2, "big"),
-  ),
+  "reply ip6 daddr": ct({ key: CT_KEY.daddr6, tuple: 1 }, 16, DATATYPE.ipv6_addr, ipv6Address),
+  "reply proto-src": ct({ key: CT_KEY.sport, tuple: 1 }, 2, DATATYPE.inet_service, portNumber),
+  "reply proto-dst": ct({ key: CT_KEY.dport, tuple: 1 }, 2, DATATYPE.inet_service, portNumber),
 };
 
 /** Route types (RTN_* in linux/rtnetlink.h), keyed by their nft names. */

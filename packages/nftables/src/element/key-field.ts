@@ -39,6 +39,19 @@ function readBigEndian(bytes: Uint8Array): number {
   return value;
 }
 
+function hostInteger(datatype: number): KeyFieldShape {
+  return {
+    datatype,
+    bytes: 4,
+    order: "host",
+    encode: (text) => {
+      const value = parseUnsigned(text, 0xffffffff);
+      return value === undefined ? undefined : littleEndian(value, 4);
+    },
+    decode: (bytes) => String(readBigEndian(bytes.toReversed())),
+  };
+}
+
 const SHAPES: Readonly<Record<KeyField, KeyFieldShape>> = {
   ipv4_addr: {
     datatype: DATATYPE.ipv4_addr,
@@ -91,6 +104,8 @@ const SHAPES: Readonly<Record<KeyField, KeyFieldShape>> = {
       return Buffer.from(bytes.subarray(0, end < 0 ? bytes.length : end)).toString("utf8");
     },
   },
+  iface_index: hostInteger(DATATYPE.iface_index),
+  ct_id: hostInteger(DATATYPE.integer),
   mark: {
     datatype: DATATYPE.mark,
     bytes: 4,

@@ -2,7 +2,7 @@ import { pushAll } from "@bulrush/base";
 import { parseIPv4 } from "@bulrush/ip";
 import { invalid } from "../invalid.ts";
 import type { KernelElement } from "../object/element-codec.ts";
-import type { ElementComments, MapShape, SetShape } from "../operation.ts";
+import type { MapShape, SetShape } from "../operation.ts";
 import type { Verdict } from "../statement.ts";
 import { boundaries, formatInterval, joinBoundaries, parseInterval } from "./interval.ts";
 import { decodeKey, encodeKey, keyShape, type KeyShape } from "./key-shape.ts";
@@ -24,17 +24,13 @@ export function setKeyShape(set: SetShape): KeyShape {
 export function encodeSetElements(
   set: SetShape,
   texts: readonly string[],
-  comments?: ElementComments,
 ): KernelElement[] {
   const shape = setKeyShape(set);
   const elements: KernelElement[] = [];
   for (const text of texts) {
     if (text === CATCHALL_TEXT) elements.push({ key: new Uint8Array(0), end: false, catchall: true });
     else if (set.interval) pushAll(elements, boundaries(parseInterval(shape, text)));
-    else {
-      const comment = comments?.get(text);
-      elements.push({ key: encodeKey(shape, text), end: false, ...(comment !== undefined && { comment }) });
-    }
+    else elements.push({ key: encodeKey(shape, text), end: false });
   }
   return elements;
 }
@@ -65,14 +61,6 @@ export function decodeSetElements(shape: KeyShape, interval: boolean, elements: 
   }
   for (const element of elements) texts.add(element.catchall === true ? CATCHALL_TEXT : decodeKey(shape, element.key));
   return texts;
-}
-
-/** Returns the comments of the elements of a set without intervals. */
-export function decodeComments(shape: KeyShape, elements: readonly KernelElement[]): ElementComments {
-  const comments = new Map<string, string>();
-  for (const { catchall, comment, key } of elements)
-    if (comment !== undefined && catchall !== true) comments.set(decodeKey(shape, key), comment);
-  return comments;
 }
 
 export function encodeMapElements(

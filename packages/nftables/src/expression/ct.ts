@@ -25,6 +25,7 @@ export const CT_KEY = {
   daddr4: 20,
   saddr6: 21,
   daddr6: 22,
+  id: 23,
 } as const;
 
 /** Constants from linux/netfilter/nf_tables.h: enum nft_ct_attributes. */

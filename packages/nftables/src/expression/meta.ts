@@ -11,9 +11,11 @@ export interface MetaExpression {
 
 /** Constants from linux/netfilter/nf_tables.h: enum nft_meta_keys. */
 export const META_KEY = {
+  length: 0,
   priority: 2,
   mark: 3,
   iif: 4,
+  oif: 5,
   iifname: 6,
   oifname: 7,
   skuid: 10,

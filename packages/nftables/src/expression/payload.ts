@@ -8,8 +8,10 @@ export interface PayloadExpression {
   readonly base: "link" | "network" | "transport" | "inner";
   readonly offset: number;
   readonly length: number;
-  /** The byte offset of the IPv4 header checksum to update after a write, if any. */
+  /** The byte offset, in the same header, of the checksum to update after a write, if any. */
   readonly checksumOffset?: number;
+  /** Set if a write changes the pseudo header, so that the transport checksum must be updated too. */
+  readonly isPseudoHeader?: true;
 }
 
 type Base = PayloadExpression["base"];
@@ -27,6 +29,7 @@ const NFTA_PAYLOAD = {
   CSUM_FLAGS: 8,
 } as const;
 const NFT_PAYLOAD_CSUM_INET = 1;
+const NFT_PAYLOAD_L4CSUM_PSEUDOHDR = 1;
 
 export const PAYLOAD_CODEC: ExpressionCodec<PayloadExpression> = {
   attributes: NFTA_PAYLOAD,
@@ -39,7 +42,7 @@ export const PAYLOAD_CODEC: ExpressionCodec<PayloadExpression> = {
     if (load) return;
     writer.attrU32be(NFTA_PAYLOAD.CSUM_TYPE, payload.checksumOffset === undefined ? 0 : NFT_PAYLOAD_CSUM_INET);
     writer.attrU32be(NFTA_PAYLOAD.CSUM_OFFSET, payload.checksumOffset ?? 0);
-    writer.attrU32be(NFTA_PAYLOAD.CSUM_FLAGS, 0);
+    writer.attrU32be(NFTA_PAYLOAD.CSUM_FLAGS, payload.isPseudoHeader ? NFT_PAYLOAD_L4CSUM_PSEUDOHDR : 0);
   },
   read: (attributes) => ({
     name: "payload",
@@ -51,10 +54,11 @@ export const PAYLOAD_CODEC: ExpressionCodec<PayloadExpression> = {
     ...(attributes.find(NFTA_PAYLOAD.CSUM_TYPE)?.u32be() === NFT_PAYLOAD_CSUM_INET && {
       checksumOffset: attributes.find(NFTA_PAYLOAD.CSUM_OFFSET)?.u32be() ?? 0,
     }),
+    ...(attributes.find(NFTA_PAYLOAD.CSUM_FLAGS)?.u32be() === NFT_PAYLOAD_L4CSUM_PSEUDOHDR && { isPseudoHeader: true }),
   }),
   key(payload) {
     const { direction, register, base, offset, length, checksumOffset } = payload;
     const checksum = checksumOffset === undefined ? "" : ` csum ${checksumOffset}`;
-    return `payload ${direction} ${register} ${base} ${offset} ${length}${checksum}`;
+    return `payload ${direction} ${register} ${base} ${offset} ${length}${checksum}${payload.isPseudoHeader ? " pseudo" : ""}`;
   },
 };

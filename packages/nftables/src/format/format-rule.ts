@@ -63,6 +63,13 @@ function formatStatement(statement: Statement, family: TableFamily): string {
     }
     case "nat":
       return formatNat(statement, family);
+    case "set-reset-flag":
+      return "tcp flags set rst";
+    case "restore-destination": {
+      const address = statement.family === 4 ? "ip daddr" : "ip6 daddr";
+      const { direction } = statement;
+      return `${address} set ct ${direction} ${address} tcp dport set ct ${direction} proto-dst`;
+    }
     case "set-dscp":
       return `${statement.family === 4 ? "ip" : "ip6"} dscp set 0x${statement.dscp.toString(16).padStart(2, "0")}`;
     default:

@@ -1,6 +1,7 @@
 import { encodeKey, keyShape } from "../element/key-shape.ts";
 import { parseInterval } from "../element/interval.ts";
 import { setKeyShape } from "../element/set-elements.ts";
+import { formatKeyType } from "../object/typeof-key.ts";
 import type { BaseChain, ChainState, KeyField, SetState, TableFamily, TableState, VerdictMapState } from "../state.ts";
 import { formatNftVerdict } from "../wire/data-value.ts";
 import { quoted } from "./format-literal.ts";
@@ -24,7 +25,7 @@ function block(head: string, lines: readonly string[]): string {
 }
 
 function formatSet(set: SetState): string {
-  const lines = [`type ${set.key.join(" . ")}`];
+  const lines = [formatKeyType(set.key)];
   if (set.size !== undefined) lines.push(`size ${set.size}`);
   if (set.interval) lines.push("flags interval");
   if (set.timeout) lines.push("flags dynamic,timeout");

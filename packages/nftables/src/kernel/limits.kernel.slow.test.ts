@@ -72,7 +72,7 @@ kernelTests(import.meta.filename, () => {
           nft.run(new Transaction().addElements(T, SET, added));
         }
         const listed = timeout
-          ? nft.timeoutSets("ip", "t")[0]?.expiring?.map(({ element }) => element)
+          ? nft.expiringElements("ip", "t", "s").map(({ element }) => element)
           : nft.readTable("ip", "t")?.sets.get("s")?.elements;
         nft.run(new Transaction().deleteTable(T));
         assert.deepEqual([...(listed ?? [])].sort(), elements.sort());

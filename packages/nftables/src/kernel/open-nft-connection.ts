@@ -27,7 +27,7 @@ import {
   listCountedRules,
   listSetElements,
   listTables,
-  listTimeoutSets,
+  listExpiringElements,
   readTableOnce,
 } from "./read-table.ts";
 
@@ -150,7 +150,7 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
     rules: (family, name, chain) =>
       read("rules", { family, name }, (table) => listCountedRules(socket, table, likelyChains, chain)),
     setElements: (family, name, set) => listSetElements(socket, { family, name }, set),
-    timeoutSets: (family, name) => listTimeoutSets(socket, { family, name }),
+    expiringElements: (family, name, set) => listExpiringElements(socket, { family, name }, set),
     isActive: (family, name) => isTableActive(socket, { family, name }),
     tables: () => listTables(socket),
     close() {

@@ -16,7 +16,7 @@ import {
 } from "../object/rule-codec.ts";
 import { type NewSet, SET_FLAG, writeSet, writeSetRef } from "../object/set-codec.ts";
 import { writeTable } from "../object/table-codec.ts";
-import type { ElementComments, MapShape, NftOperation, SetShape, TableRef } from "../operation.ts";
+import type { MapShape, NftOperation, SetShape, TableRef } from "../operation.ts";
 import { FAMILY_NUMBER, NFT_MSG } from "../wire/message-type.ts";
 
 /** Number of set elements to encode at a time. Each takes about 300 bytes of heap until it is written. */
@@ -78,7 +78,7 @@ export class OperationWriter {
           writeElementsHeader(writer, table.name, operation.set),
         );
       case "add-elements":
-        return this.#writeSetElements(NFT_MSG.NEWSETELEM, table, operation.set, operation.elements, operation.comments);
+        return this.#writeSetElements(NFT_MSG.NEWSETELEM, table, operation.set, operation.elements);
       case "delete-elements":
         return this.#writeSetElements(NFT_MSG.DELSETELEM, table, operation.set, operation.elements);
       case "add-map-elements": {
@@ -152,12 +152,11 @@ export class OperationWriter {
     table: TableRef,
     set: SetShape,
     texts: readonly string[],
-    comments?: ElementComments,
   ): void {
-    const words = comments === undefined ? ipv4Words(set, texts) : undefined;
+    const words = ipv4Words(set, texts);
     if (words === undefined) {
       for (let next = 0; next < texts.length; next += ENCODE_BATCH) {
-        const elements = encodeSetElements(set, texts.slice(next, next + ENCODE_BATCH), comments);
+        const elements = encodeSetElements(set, texts.slice(next, next + ENCODE_BATCH));
         this.#writeElements(type, table, set.name, elements);
       }
       return;
@@ -186,6 +185,7 @@ function kernelSet(set: SetShape): NewSet {
     keyDatatype: shape.datatype,
     keyBytes: shape.bytes,
     keyOrder: shape.fields[0]?.order ?? "big",
+    key: set.key,
     verdicts: false,
     size: set.size,
   };

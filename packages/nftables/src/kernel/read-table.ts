@@ -2,13 +2,13 @@ import { must } from "@bulrush/base";
 import { type MessageReader, type MessageWriter, type NetlinkSocket, writeNfgen } from "@bulrush/netlink";
 import { anonymousSetKey } from "../compile/anonymous-set.ts";
 import { decodeKey, keyFieldsOf, keyShape } from "../element/key-shape.ts";
-import { decodeComments, decodeMapElements, decodeSetElements } from "../element/set-elements.ts";
+import { decodeMapElements, decodeSetElements } from "../element/set-elements.ts";
 import { type Expression, expressionKey, type DecodedExpression } from "../expression/expression.ts";
 import { type KernelElement, readElements, readIPv4Elements, writeElementsHeader } from "../object/element-codec.ts";
 import type { DecodedRule } from "../object/rule-codec.ts";
 import { type DecodedSet, readSet, SET_FLAG, writeSetRef } from "../object/set-codec.ts";
 import { readIsDormant, readObjectCount, readTableName, writeTable } from "../object/table-codec.ts";
-import type { TableRef } from "../operation.ts";
+import type { ExpiringElement, TableRef } from "../operation.ts";
 import type {
   ChainReadback,
   CountedRule,
@@ -74,22 +74,28 @@ export function isTableActive(socket: NetlinkSocket, { family, name }: TableRef)
   return getTable(socket, FAMILY_NUMBER[family], name)?.dormant === false;
 }
 
-/** Lists the sets with timeouts of a table. The list is empty if the table does not exist. */
-export function listTimeoutSets(socket: NetlinkSocket, table: TableRef): SetReadback[] {
-  const family = FAMILY_NUMBER[table.family];
-  if (getTable(socket, family, table.name) === undefined) return [];
-  return listSets(socket, table)
-    .filter((set) => (set.flags & SET_FLAG.timeout) !== 0)
-    .map((set) => setReadback(set, listElements(socket, family, set)));
+/** Lists the elements of a named set with timeouts. The list is empty if the set or its table does not exist. */
+export function listExpiringElements(socket: NetlinkSocket, table: TableRef, name: string): ExpiringElement[] {
+  const set = findSet(socket, table, name);
+  const key = set && supportedKey(set, SUPPORTED_SET_FLAGS);
+  if (set === undefined || key === undefined) return [];
+  const shape = keyShape(key);
+  return listElements(socket, FAMILY_NUMBER[table.family], set).flatMap(({ timeoutMs = Infinity, ...element }) =>
+    element.catchall === true ? [] : [{ element: decodeKey(shape, element.key), timeoutMs }],
+  );
 }
 
 /** Lists the elements of a named set. Returns `undefined` if the set or its table does not exist. */
 export function listSetElements(socket: NetlinkSocket, table: TableRef, name: string): ReadonlySet<string> | undefined {
   const family = FAMILY_NUMBER[table.family];
-  const sets = getTable(socket, family, table.name) === undefined ? [] : listSets(socket, table);
-  const set = sets.find((candidate) => candidate.name === name);
+  const set = findSet(socket, table, name);
   if (set === undefined) return undefined;
   return listAddresses(socket, family, set) ?? setReadback(set, listElements(socket, family, set)).elements;
+}
+
+function findSet(socket: NetlinkSocket, table: TableRef, name: string): DecodedSet | undefined {
+  if (getTable(socket, FAMILY_NUMBER[table.family], table.name) === undefined) return undefined;
+  return listSets(socket, table).find((set) => set.name === name);
 }
 
 function listSets(socket: NetlinkSocket, { family, name }: TableRef): DecodedSet[] {
@@ -295,16 +301,9 @@ function setReadback(set: DecodedSet, elements?: readonly KernelElement[], known
   const key = supportedKey(set, SUPPORTED_SET_FLAGS);
   const header = { name: set.name, key, interval, ...(set.size !== undefined && { size: set.size }) };
   if (key === undefined || (interval && key.length > 1)) return { ...header, key: undefined, elements: new Set() };
-  if ((set.flags & SET_FLAG.timeout) !== 0) {
-    const shape = keyShape(key);
-    const expiring = elements?.flatMap(({ timeoutMs = Infinity, ...element }) =>
-      element.catchall === true ? [] : [{ element: decodeKey(shape, element.key), timeoutMs }],
-    );
-    return { ...header, timeout: true, ...(expiring && { expiring }), elements: new Set() };
-  }
+  if ((set.flags & SET_FLAG.timeout) !== 0) return { ...header, timeout: true, elements: new Set() };
   const texts = known ?? decodeSetElements(keyShape(key), interval, must(elements, "the elements of a set"));
-  const comments = decodeComments(keyShape(key), interval ? [] : (elements ?? []));
-  return { ...header, elements: texts, ...(comments.size > 0 && { comments }) };
+  return { ...header, elements: texts };
 }
 
 function mapReadback(set: DecodedSet, elements: ReadonlyMap<string, readonly KernelElement[]>): MapReadback {

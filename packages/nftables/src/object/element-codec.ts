@@ -8,14 +8,13 @@ import {
 import type { Boundary } from "../element/interval.ts";
 import type { Verdict } from "../statement.ts";
 import { NFTA_DATA_VALUE, readData, writeValue, writeVerdict } from "../wire/data-value.ts";
-import { encodeComment, readComment } from "./user-data.ts";
 
 /**
  * Constants from linux/netfilter/nf_tables.h:
  * enum nft_set_elem_list_attributes, nft_set_elem_attributes, nft_set_elem_flags.
  */
 const NFTA_LIST = { TABLE: 1, SET: 2, ELEMENTS: 3, SET_ID: 4 } as const;
-const NFTA_ELEM = { KEY: 1, DATA: 2, FLAGS: 3, EXPIRATION: 5, USERDATA: 6 } as const;
+const NFTA_ELEM = { KEY: 1, DATA: 2, FLAGS: 3, EXPIRATION: 5 } as const;
 const NFTA_LIST_ELEM = 1;
 const INTERVAL_END = 1;
 const CATCHALL = 2;
@@ -27,7 +26,6 @@ export interface KernelElement extends Boundary {
   readonly catchall?: boolean;
   /** Milliseconds until the element expires. */
   readonly timeoutMs?: number;
-  readonly comment?: string;
 }
 
 /** Writes the table and set attributes of an element message. `id` identifies a set created in the same batch. */
@@ -75,7 +73,7 @@ const IPV4_ELEMENT_HEADERS = [
 
 /**
  * The size in bytes at which a list of set elements is split across messages. It leaves room in the netlink attribute
- * for one more element with a 64-byte key and a 255-byte chain name or comment.
+ * for one more element with a 64-byte key and a 255-byte chain name.
  */
 const MAX_LIST_BYTES = 0xffff - 512;
 
@@ -96,7 +94,6 @@ function writeElement(writer: MessageWriter, element: KernelElement): void {
   if (element.verdict !== undefined) writeVerdict(writer, NFTA_ELEM.DATA, element.verdict);
   const flags = (element.end ? INTERVAL_END : 0) | (element.catchall === true ? CATCHALL : 0);
   if (flags !== 0) writer.attrU32be(NFTA_ELEM.FLAGS, flags);
-  if (element.comment !== undefined) writer.attrBytes(NFTA_ELEM.USERDATA, encodeComment(element.comment));
   writer.endNest(nest);
 }
 
@@ -149,7 +146,6 @@ function readElement(attributes: AttributeReader): KernelElement {
   let flags = 0;
   let verdict: Verdict | undefined;
   let timeoutMs: number | undefined;
-  let comment: string | undefined;
   while (attributes.next()) {
     if (attributes.type === NFTA_ELEM.KEY) {
       const data = readData(attributes);
@@ -159,14 +155,12 @@ function readElement(attributes: AttributeReader): KernelElement {
       if (data !== undefined && !(data instanceof Uint8Array)) verdict = data;
     } else if (attributes.type === NFTA_ELEM.FLAGS) flags = attributes.u32be();
     else if (attributes.type === NFTA_ELEM.EXPIRATION) timeoutMs = Number(attributes.u64be());
-    else if (attributes.type === NFTA_ELEM.USERDATA) comment = readComment(attributes.bytes());
   }
   return {
     key,
     end: (flags & INTERVAL_END) !== 0,
     ...(verdict === undefined ? {} : { verdict }),
     ...(timeoutMs === undefined ? {} : { timeoutMs }),
-    ...(comment === undefined ? {} : { comment }),
     ...((flags & CATCHALL) === 0 ? {} : { catchall: true }),
   };
 }

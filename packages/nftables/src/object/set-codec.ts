@@ -1,5 +1,7 @@
 import { type MessageReader, type MessageWriter, NFGEN_BYTES } from "@bulrush/netlink";
+import type { KeyField } from "../state.ts";
 import { DATATYPE_VERDICT } from "../wire/datatype.ts";
+import { typeofUserData } from "./typeof-key.ts";
 import { setUserData } from "./user-data.ts";
 
 /** Constants from linux/netfilter/nf_tables.h: enum nft_set_attributes, nft_set_desc_attributes, nft_set_flags. */
@@ -35,8 +37,8 @@ export function writeSetRef(writer: MessageWriter, table: string, name: string):
   if (name !== "") writer.attrString(NFTA_SET.NAME, name);
 }
 
-/** A set to create, with the byte order in which nft lists its keys. */
-export type NewSet = KernelSet & { readonly keyOrder: "big" | "host" };
+/** A set to create, with the byte order in which nft lists its keys and, for a named set, their fields. */
+export type NewSet = KernelSet & { readonly keyOrder: "big" | "host"; readonly key?: readonly KeyField[] };
 
 export function writeSet(writer: MessageWriter, table: string, set: NewSet, id: number): void {
   writeSetRef(writer, table, set.name);
@@ -50,7 +52,7 @@ export function writeSet(writer: MessageWriter, table: string, set: NewSet, id: 
     writer.endNest(desc);
   }
   writer.attrU32be(NFTA_SET.ID, id);
-  writer.attrBytes(NFTA_SET.USERDATA, setUserData(set.keyOrder));
+  writer.attrBytes(NFTA_SET.USERDATA, Uint8Array.of(...setUserData(set.keyOrder), ...typeofUserData(set.key ?? [])));
 }
 
 export interface DecodedSet extends KernelSet {

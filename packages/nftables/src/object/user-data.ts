@@ -17,8 +17,7 @@ const MAX_CACHED_COMMENTS = 4096;
 /** Encodes a rule comment as user data. The result is cached and must not be modified. */
 export const ruleUserData: (comment: string) => Uint8Array = memoize(MAX_CACHED_COMMENTS, encodeComment);
 
-/** Encodes the comment of a rule or a set element as user data. */
-export function encodeComment(comment: string): Uint8Array {
+function encodeComment(comment: string): Uint8Array {
   const text = Buffer.from(comment, "utf8");
   if (text.length > MAX_COMMENT_BYTES || text.includes(0)) throw invalid("comment", comment);
   const data = new Uint8Array(text.length + 3);

@@ -98,6 +98,25 @@ export const CATALOG_STATEMENTS: readonly CatalogEntry[] = [
     "ip6 dscp set 0x17",
     "payload load 1 network 0 2; bitwise 1 1 0xf03f 0x05c0; payload write 1 network 0 2",
   ),
+  // Rules that prepare a reset.
+  entry(
+    ["ip", "ip6"],
+    [TCP, { kind: "set-reset-flag" }],
+    "meta l4proto tcp tcp flags set rst",
+    `${TCP_KEY}; payload load 1 transport 12 2; bitwise 1 1 0xff00 0x0004; payload write 1 transport 12 2 csum 16`,
+  ),
+  entry(
+    IP,
+    [TCP, { kind: "restore-destination", family: 4, direction: "original" }],
+    "meta l4proto tcp ip daddr set ct original ip daddr tcp dport set ct original proto-dst",
+    `${TCP_KEY}; ct load 20 1 tuple 0; payload write 1 network 16 4 csum 10 pseudo; ct load 12 1 tuple 0; payload write 1 transport 2 2 csum 16`,
+  ),
+  entry(
+    IP6,
+    [TCP, { kind: "restore-destination", family: 6, direction: "reply" }],
+    "meta l4proto tcp ip6 daddr set ct reply ip6 daddr tcp dport set ct reply proto-dst",
+    `${TCP_KEY}; ct load 22 1 tuple 1; payload write 1 network 24 16 pseudo; ct load 12 1 tuple 1; payload write 1 transport 2 2 csum 16`,
+  ),
   // NAT statements.
   entry(["ip", "ip6"], [{ kind: "masquerade", fullyRandom: false }], "masquerade", "masq 0", "nat-postrouting"),
   entry(

@@ -162,21 +162,6 @@ function readbackCompliance(open: () => NftConnection): void {
     nft.close();
   });
 
-  void test("an element keeps its comment until it is deleted", () => {
-    const nft = open();
-    const [first, second] = ["10.0.0.1", "10.0.0.2"];
-    const saying = (comment: string): Map<string, string> => new Map([[first, comment]]);
-    const comments = (): unknown => nft.readTable("ip", "t")?.sets.get("hash")?.comments;
-    nft.run(build((tx) => tx.addTable(T).addSet(T, HASH).addElements(T, HASH, [first, second], saying("old"))));
-    assert.deepEqual(comments(), saying("old"));
-    nft.run(build((tx) => tx.addElements(T, HASH, [first], saying("new"))));
-    assert.deepEqual(comments(), saying("old"));
-    nft.run(build((tx) => tx.deleteElements(T, HASH, [first]).addElements(T, HASH, [first], saying("new"))));
-    assert.deepEqual(comments(), saying("new"));
-    nft.run(build((tx) => tx.deleteElements(T, HASH, [first])));
-    assert.equal(comments(), undefined);
-  });
-
   void test("readTable() returns chains, rules, sets and maps as they were written", () => {
     const nft = open();
     const commented: RuleState = { ...inSet("hash"), comment: "cali:abc; why not" };

@@ -7,7 +7,7 @@ import { decodeKey, keyShape } from "../element/key-shape.ts";
 import { setKeyShape } from "../element/set-elements.ts";
 import { NFT_ERROR_CODES, NftError, type NftFailure } from "../errors.ts";
 import { encodeTransaction } from "../kernel/encode-transaction.ts";
-import { describeOperation, type TableRef } from "../operation.ts";
+import { describeOperation, type ExpiringElement, type TableRef } from "../operation.ts";
 import type {
   ChainReadback,
   CountedRule,
@@ -148,8 +148,9 @@ export class FakeNft implements NftConnection {
       );
   }
 
-  timeoutSets(family: TableFamily, name: string): SetReadback[] {
-    return [...(this.readTable(family, name)?.sets.values() ?? [])].filter(({ timeout }) => timeout);
+  /** No packet passes the fake's rules, so its sets with timeouts stay empty. */
+  expiringElements(): ExpiringElement[] {
+    return [];
   }
 
   close(): void {}
@@ -232,19 +233,14 @@ function setReadback(set: FakeSet): SetReadback {
   if (timeout) return { name, key, interval, ...(size === undefined ? {} : { size }), timeout, elements: new Set() };
   const shape = setKeyShape(set.shape);
   const elements = new Set<string>();
-  const comments = new Map<string, string>();
-  for (const { comment, range } of set.elements.values()) {
-    const text = interval ? formatInterval(shape, range) : decodeKey(shape, range.first);
-    elements.add(text);
-    if (comment !== undefined && !interval) comments.set(text, comment);
-  }
+  for (const { range } of set.elements.values())
+    elements.add(interval ? formatInterval(shape, range) : decodeKey(shape, range.first));
   return {
     name,
     key,
     interval,
     ...(size === undefined ? {} : { size }),
     elements,
-    ...(comments.size > 0 && { comments }),
   };
 }
 

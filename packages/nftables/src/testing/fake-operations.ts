@@ -2,7 +2,7 @@ import { unreachable } from "@bulrush/base";
 import { type Interval, parseInterval } from "../element/interval.ts";
 import { encodeKey, keyShape } from "../element/key-shape.ts";
 import { setKeyShape } from "../element/set-elements.ts";
-import type { ElementComments, MapShape, NftOperation, RuleHandle, SetShape } from "../operation.ts";
+import type { MapShape, NftOperation, RuleHandle, SetShape } from "../operation.ts";
 import type { BaseChain, RuleState } from "../state.ts";
 import type { Verdict } from "../statement.ts";
 import { hex } from "../wire/bytes.ts";
@@ -131,7 +131,7 @@ export class FakeOperations {
         return set.elements.size > 0;
       }
       case "add-elements":
-        return addElements(table, operation.set, operation.elements, operation.comments);
+        return addElements(table, operation.set, operation.elements);
       case "delete-elements":
         return deleteElements(table, operation.set, operation.elements);
       case "add-map-elements":
@@ -269,14 +269,14 @@ function hasOverlap(ranges: readonly Interval[]): boolean {
   return sorted.slice(1).some(({ first }, index) => Buffer.compare(first, (sorted[index] as Interval).last) <= 0);
 }
 
-function addElements(table: FakeTable, shape: SetShape, texts: readonly string[], comments?: ElementComments): boolean {
+function addElements(table: FakeTable, shape: SetShape, texts: readonly string[]): boolean {
   const set = findSet(table, shape.name);
   if (set.kind !== "set") reject("EINVAL");
   const elements = new Map<string, FakeElement>(set.elements);
   for (const text of texts) {
     const range = rangeOf(set.shape, text);
     const existing = elements.get(hex(range.first));
-    if (existing === undefined) elements.set(hex(range.first), { range, comment: comments?.get(text) });
+    if (existing === undefined) elements.set(hex(range.first), { range });
     else if (!sameRange(existing.range, range)) reject("EEXIST");
   }
   if (set.shape.interval && hasOverlap([...elements.values()].map(({ range }) => range))) reject("EEXIST");

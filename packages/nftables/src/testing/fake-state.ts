@@ -32,7 +32,6 @@ export interface FakeSet {
 
 export interface FakeElement {
   readonly range: Interval;
-  readonly comment: string | undefined;
 }
 
 export interface FakeMap {

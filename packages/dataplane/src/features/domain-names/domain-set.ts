@@ -155,13 +155,12 @@ export class KernelDomainSet {
  * Reads the elements of the domain name sets, with their remaining times. Skips dormant tables, whose sets have missed
  * deletions. Throws a NetlinkError.
  */
-export function readDomainSets(nft: Pick<NftConnection, "isActive" | "timeoutSets">): ExpiringElement[] {
+export function readDomainSets(nft: Pick<NftConnection, "isActive" | "expiringElements">): ExpiringElement[] {
   const names = [TABLE_NAME, standbyName(TABLE_NAME)];
   const tables = (["ip", "ip6"] as const).flatMap((family) => names.map((name) => ({ family, name })));
   return tables
     .filter(({ family, name }) => nft.isActive(family, name))
-    .flatMap(({ family, name }) => nft.timeoutSets(family, name))
-    .flatMap(({ expiring = [], name }) => (name === DOMAIN_SET ? expiring : []))
+    .flatMap(({ family, name }) => nft.expiringElements(family, name, DOMAIN_SET))
     .map(({ element, timeoutMs }) => ({
       element: element.replace(/^0x(\w+) \. 0x/, "$1").replaceAll(" . ", " "),
       timeoutMs,

@@ -1,6 +1,8 @@
 import { addMember, removeMember } from "@bulrush/base";
 import { matchesDomain } from "@bulrush/model";
 import type { ClosedReason, Resolution } from "../../api/resolution.ts";
+import { KNOWN_NAME } from "../policy/render/recheck/leniency.ts";
+import { hashElement } from "../policy/render/statements.ts";
 import { CLOSING_MS, type KernelDomainSet, type Element, OUTAGE_MARGIN_MS } from "./domain-set.ts";
 import type { ResolvedAddress } from "./inspector.ts";
 import { elementsOf, type DomainScope, type ScopedPod, sourcesFor } from "./scope.ts";
@@ -57,6 +59,8 @@ export class PodResolutions {
   #hasEvicted = false;
   /** True if a connection without a known name may be one of a removed rule. */
   #distrustsUnknown = false;
+  /** The result of {@link knownNames}, until an entry changes. */
+  #knownNames: ReadonlySet<string> | undefined;
 
   constructor(pod: ScopedPod, scope: DomainScope, set: Pick<KernelDomainSet, "write">) {
     this.pod = pod;
@@ -126,6 +130,7 @@ export class PodResolutions {
   /** Records that the pod has lost a list. A pod must not keep that list's connections by having their names evicted. */
   onListRemoved(): void {
     this.#distrustsUnknown ||= this.#hasEvicted;
+    this.#knownNames = undefined;
   }
 
   /** Forgets all entries. */
@@ -149,7 +154,8 @@ export class PodResolutions {
   }
 
   /**
-   * Extends the due entries whose address `isInUse` by `extensionMs`, and lets the others end. They are shortened and
+   * Extends the due entries whose address `isInUse` by `extensionMs`, and lets the others end. A name that is no
+   * longer allowed is extended too, because its connections would count as allowed once it is forgotten. The others are shortened and
    * not deleted, because the DNS thread may just have renewed them; its report then restores their lifetime.
    *
    * @returns Whether an open address was extended or has ended.
@@ -161,7 +167,7 @@ export class PodResolutions {
       const { address, closed, isExpired } = entry;
       hasChanged ||= !isExpired && closed === undefined;
       if (isExpired) this.#remove(entry);
-      else if (closed === undefined && sourcesFor(this.pod, address).some((source) => isInUse(source, address)))
+      else if (entry.wasOpen && sourcesFor(this.pod, address).some((source) => isInUse(source, address)))
         this.learn({ ...entry, expiresAtMs: nowMs + extensionMs }, nowMs);
       else {
         entry.isExpired = true;
@@ -182,6 +188,28 @@ export class PodResolutions {
     if (entries.some(({ names }) => names.some((name) => matchesDomain(patterns, name)))) return true;
     if (this.#distrustsUnknown) return false;
     return entries.length > 0 && entries.every(({ lists }) => lists === undefined) ? false : undefined;
+  }
+
+  /**
+   * Returns the same facts as {@link isResolved} for the rules that judge open connections, as elements of `LISTS.names`.
+   * The result is the same object until they change.
+   */
+  knownNames(): ReadonlySet<string> {
+    if (this.#knownNames !== undefined) return this.#knownNames;
+    const elements = new Set<string>();
+    const add = (list: string, address: string): void => {
+      for (const source of sourcesFor(this.pod, address)) elements.add(`${hashElement(list)} . ${source} . ${address}`);
+    };
+    for (const [address, found] of this.#byAddress) {
+      const entries = [...found].filter(({ wasOpen }) => wasOpen);
+      if (entries.length > 0 && entries.every(({ lists }) => lists === undefined)) add(KNOWN_NAME, address);
+      // The last backend of a Service may still be draining its connections.
+      const allowed = entries.filter(({ closed }) => closed === undefined || closed === "service-without-pods");
+      for (const entry of allowed) for (const list of this.#listsOf(entry)) add(list, address);
+    }
+    if (this.#distrustsUnknown) for (const address of this.pod.addresses) add(KNOWN_NAME, address);
+    this.#knownNames = elements;
+    return elements;
   }
 
   /** Lists the entries, or those that lead to an address directly or through a Service. */
@@ -218,14 +246,21 @@ export class PodResolutions {
     return [...this.#pools.open.entries.values(), ...this.#pools.closed.entries.values()];
   }
 
-  #outcomeOf({ address, lists, names, refusal }: Entry): Outcome {
-    const matching = lists?.filter((id) => this.pod.lists.has(id)) ?? this.#scope.listsFor(this.pod, names);
+  /** Returns the IDs of the pod's lists that an entry's names match. */
+  #listsOf({ lists, names }: Entry): string[] {
+    return lists?.filter((id) => this.pod.lists.has(id)) ?? this.#scope.listsFor(this.pod, names);
+  }
+
+  #outcomeOf(entry: Entry): Outcome {
+    const { address, refusal } = entry;
+    const matching = this.#listsOf(entry);
     const destinations = (matching.length > 0 && refusal) || this.#scope.destinationsIn(matching, address);
     return typeof destinations === "string" ? destinations : elementsOf(this.pod, matching, address, destinations);
   }
 
   /** Moves an entry to the end of its pool, and deletes the elements that nothing needs any longer. */
   #place(entry: Entry, outcome: Outcome | undefined): void {
+    this.#knownNames = undefined;
     const previous = entry.elements;
     const from = this.#poolOf(entry);
     if (from.entries.delete(entry.key)) from.weight -= weightOf(entry);

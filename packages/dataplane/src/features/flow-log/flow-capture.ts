@@ -9,7 +9,7 @@ import { BatchWriter } from "./batch-writer.ts";
 import { changesPolicy, FlowJudge, type JudgeOptions } from "./flow-judge.ts";
 import { FlowWindow } from "./flow-window.ts";
 import { LocalPods } from "./local-pods.ts";
-import { isTranslated } from "../flow-recheck/translation.ts";
+import { isTranslated } from "../flow-evaluation/translation.ts";
 import { addressAt, FIRST_UNPRIVILEGED_PORT, packetKey, type Tally, type TallyPart } from "./tally.ts";
 
 // Pacing. The capture shares its thread with enforcement, so it works in short slices.

@@ -6,7 +6,7 @@ import type { FlowDecision } from "@bulrush/proto/flows";
 import { decidedBy, type NodeDecision } from "@bulrush/verdict/node";
 import type { FlowSource } from "../../api/flow-record.ts";
 import type { Host } from "../../core/reconciler.ts";
-import { FlowEvaluator, type FlowInputs } from "../flow-recheck/flow-evaluator.ts";
+import { FlowEvaluator, type FlowInputs } from "../flow-evaluation/flow-evaluator.ts";
 import { loggedPolicyId, loggedTierName } from "../policy/render/flow-prefix.ts";
 import { ALLOWED, type Tally, type Verdicts } from "./tally.ts";
 

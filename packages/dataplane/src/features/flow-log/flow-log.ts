@@ -9,7 +9,7 @@ import type { FlowSockets } from "../../kernel/kernel.ts";
 import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
 import type { DomainNames } from "../domain-names/domain-names.ts";
 import { parseSegment } from "../domain-names/segment.ts";
-import type { EnforcedPolicy } from "../flow-recheck/enforced-policy.ts";
+import type { EnforcedPolicy } from "../flow-evaluation/enforced-policy.ts";
 import type { DroppedPacket, DropWatch } from "../policy/drop-watch.ts";
 import type { PodNetwork } from "../policy/managers/pod-network-manager.ts";
 import { FLOW_LOG_GROUPS, parseFlowPrefix } from "../policy/render/flow-prefix.ts";

@@ -1,6 +1,6 @@
 import type { ConntrackFlow } from "@bulrush/netlink";
 import type { FlowCounts, FlowSource, ObservedFlow } from "../../api/flow-record.ts";
-import { isTranslated } from "../flow-recheck/translation.ts";
+import { isTranslated } from "../flow-evaluation/translation.ts";
 import { protocolLiteral } from "../policy/render/rule/protocol.ts";
 import type { Pod } from "./local-pods.ts";
 

@@ -105,13 +105,9 @@ export class DropWatch implements Reconciler {
     pushAll(context.notices, this.#notices);
   }
 
-  /**
-   * Reads the counters outside the ruleset. Call it early in an apply, because a deleted chain loses its count.
-   *
-   * @param mayHaveNewChains False if none of those chains has been created since it was last read.
-   */
-  countOthers(mayHaveNewChains: boolean): void {
-    this.#count(({ isMissing, table }) => !(table instanceof DesiredTable) && (mayHaveNewChains || !isMissing));
+  /** Reads the counters outside the ruleset, while they exist. Call it early in an apply, because a deleted chain loses its count. */
+  countOthers(): void {
+    this.#count(({ isMissing, table }) => !(table instanceof DesiredTable) && !isMissing);
   }
 
   /** Reads the counters of the chains that the next write of the ruleset deletes, or creates again from 0. */

@@ -1,13 +1,14 @@
 import { messageOf } from "@bulrush/base";
-import type { TableRef } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import type { DriftItem } from "../../api/drift-report.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { Listeners } from "../../kernel/listeners.ts";
+import { DesiredTable } from "../../kernel/nftables/desired-table.ts";
 import { DriftWatch } from "../../kernel/nftables/drift-watch.ts";
-import { type ProgrammerOptions, RulesetProgrammer } from "../../kernel/nftables/ruleset-programmer.ts";
+import { RulesetProgrammer } from "../../kernel/nftables/ruleset-programmer.ts";
+import { recordEnforcement } from "./enforcement-record.ts";
 import { RulesetManagers } from "./managers/ruleset-managers.ts";
-import { layered } from "./render/layer.ts";
+import { VerdictCache } from "./verdict-cache.ts";
 
 /** The default time between read-backs while the drift watch works. They only guard against a fault of the watch. */
 const WATCHED_REFRESH_MS = 3_600_000;
@@ -19,30 +20,32 @@ export class PolicyReconciler implements Reconciler {
   readonly #host: Host;
   /** Emits when the changes of the ruleset are rendered, but not yet written. */
   readonly onRendered: Listeners<void> = new Listeners();
-  /** Emits when the domain name set must be filled. See {@link ProgrammerOptions.onDomainSetWritable}. */
+  /** Emits when the domain name set must be filled. See `ProgrammerOptions.onDomainSetWritable`. */
   readonly onDomainSetWritable: Listeners<void> = new Listeners();
-  /** Emits when another process may have changed a table of the ruleset, or one of `otherTables`. */
-  readonly onExternalChange: Listeners<void> = new Listeners();
+  readonly cache: VerdictCache;
   readonly #watch: DriftWatch;
   #failedObjects: ReadonlySet<string> = new Set();
   /** The monotonic time at which the last read-back was requested. */
   #resyncedAtMs: number;
+  #hasApplied = false;
 
-  constructor(
-    host: Host,
-    gaps: Required<Pick<ProgrammerOptions, "onGap" | "hasOtherEnforcer" | "recordFirstInstall">>,
-    otherTables: readonly TableRef[] = [],
-  ) {
+  constructor(host: Host) {
     this.#host = host;
     this.#resyncedAtMs = host.clock.monotonicMs();
     this.managers = new RulesetManagers(host);
-    const tables = this.managers.allTables.filter(({ family }) => !host.config.missingFeatures.has(family));
+    this.cache = new VerdictCache(this.managers.tables, host.clock);
+    // An agent of 0.4.0 may have left these. They have no chains here, so the first write empties them.
+    const blocklists = (["ip", "ip6"] as const).map(
+      (family) => new DesiredTable(family, "calico-blocklist", { onDemand: true }),
+    );
+    const tables = [...this.managers.allTables, ...blocklists].filter(
+      ({ family }) => !host.config.missingFeatures.has(family),
+    );
     this.#watch = new DriftWatch({
       ...host,
-      tables: new Set([...tables, ...otherTables].map(({ family, name }) => `${family} ${name}`)),
+      tables: new Set(tables.map(({ family, name }) => `${family} ${name}`)),
       onDue: () => {
         this.queueResync();
-        this.onExternalChange.notify();
         host.requestApply();
       },
     });
@@ -51,11 +54,9 @@ export class PolicyReconciler implements Reconciler {
       nft: host.kernel.nft,
       tables,
       watch: this.#watch,
-      enforcesPolicy: ({ family }) => enforcesPolicy(family),
       expendable: this.managers.replyTable,
-      causesGap: (items) => items.some(isEnforcementGap),
+      observer: this.cache,
       onDomainSetWritable: () => this.onDomainSetWritable.notify(),
-      ...gaps,
     });
   }
 
@@ -65,6 +66,9 @@ export class PolicyReconciler implements Reconciler {
 
   onUpdate(message: ToDataplane): void {
     this.managers.onUpdate(message);
+    const addsMembers =
+      message.msg === "IPSetUpdate" || (message.msg === "IPSetDeltaUpdate" && message.added_members.length > 0);
+    if (addsMembers && this.managers.policies.mayDenyMembers(message.id)) this.cache.invalidate();
   }
 
   /** A read-back blocks updates, for 200 ms on a node with 100 pods, so by default it needs a reason. */
@@ -85,11 +89,16 @@ export class PolicyReconciler implements Reconciler {
   /** @throws DataplaneError DATAPLANE_PROGRAM if the kernel keeps rejecting the ruleset. */
   async apply(context: ApplyContext): Promise<void> {
     const { counters, repair } = context;
+    if (!this.#hasApplied) recordEnforcement(this.#host);
+    this.#hasApplied = true;
     do {
       this.managers.completeDeferredWork();
       this.onRendered.notify();
       await this.programmer.apply();
-    } while (this.managers.hasDeferredRemovals);
+    } while (this.managers.hasDeferredRemovals || this.cache.isDue);
+    const renewalAtMs = this.cache.dueAtMs();
+    context.delaysMark = renewalAtMs !== undefined;
+    context.requeueAt(renewalAtMs);
     context.requeueAt(this.programmer.nextRefreshStepAtMs);
     this.#reportFailures(context);
     // Set the repair report without updating the drift counters, which `RulesetProgrammer` has already done. For a
@@ -137,17 +146,4 @@ export class PolicyReconciler implements Reconciler {
       log("warn", "Failed to move the ruleset to the standby tables", { error: messageOf(error) });
     }
   }
-}
-
-function enforcesPolicy(family: string): boolean {
-  return family === "ip" || family === "ip6";
-}
-
-/**
- * Returns true if the drift may have let packets bypass policy. An unexpected object is unreachable unless one of our
- * chains was changed too, and NAT chains deny nothing.
- */
-function isEnforcementGap({ name, state }: DriftItem): boolean {
-  const [family = "", object = ""] = name.split(" ");
-  return state !== "unknown" && enforcesPolicy(family) && !object.startsWith(layered("nat", ""));
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { testConfig } from "../../testing/config.ts";
 import { FakeRoutes } from "../../testing/fake-routes.ts";
 import { hostEndpoint, stateOf } from "../../testing/messages.ts";
-import { FlowEvaluator } from "../flow-recheck/flow-evaluator.ts";
+import { FlowEvaluator } from "../flow-evaluation/flow-evaluator.ts";
 import { inputsOf } from "./survey-flows.ts";
 
 test("the node certainly reaches a pod behind a tunnel without the uplink's policy", () => {

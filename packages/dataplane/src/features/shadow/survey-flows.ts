@@ -9,8 +9,8 @@ import { isExcludedInterface, isWorkloadInterface } from "../../kernel/interface
 import { Interfaces } from "../../kernel/interfaces.ts";
 import type { RouteAccess } from "../../kernel/kernel.ts";
 import { readTunnelDevices } from "../../kernel/tunnel-devices.ts";
-import { fallbackRules } from "../flow-recheck/enforced-policy.ts";
-import { FlowEvaluator, type FlowInputs } from "../flow-recheck/flow-evaluator.ts";
+import { fallbackRules } from "../flow-evaluation/enforced-policy.ts";
+import { FlowEvaluator, type FlowInputs } from "../flow-evaluation/flow-evaluator.ts";
 import { overBudgetPolicies } from "../policy/managers/ruleset-budget.ts";
 
 /** Number of connections to evaluate before yielding to the event loop. A batch takes a few milliseconds. */

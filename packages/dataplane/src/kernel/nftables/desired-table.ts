@@ -153,6 +153,11 @@ export class DesiredTable {
     return this.#isLive(chainKey(name));
   }
 
+  /** Returns the chain as it is rendered, if it is reachable from a base chain. */
+  liveChain(name: string): ChainState | undefined {
+    return this.#rendered.get(chainKey(name))?.state;
+  }
+
   /** Returns true if the last successful write left the chain in the kernel. */
   isAppliedChain(name: string): boolean {
     return this.#appliedChains.has(name);
@@ -228,8 +233,19 @@ export class DesiredTable {
 
   /** Replaces the elements of a set that has a single key field, creating the set if necessary. */
   replaceSet(name: string, key: KeyField, interval: boolean, elements: Iterable<string>): void {
-    this.set(name, [key], interval).replace(elements);
+    this.set(name, [key], interval);
+    this.replaceElements(name, elements);
+  }
+
+  /** Replaces the elements of a set that {@link set} has created. */
+  replaceElements(name: string, elements: Iterable<string>): void {
+    this.definedSet(name).replace(elements);
     if (this.#isLive(setKey(name))) this.markSetDirty(name);
+  }
+
+  /** Returns a set that {@link set} has created. */
+  definedSet(name: string): DesiredSet {
+    return must(this.#sets.get(setKey(name)), `set ${name}`);
   }
 
   /** Returns the named set if it is reachable from a base chain. */

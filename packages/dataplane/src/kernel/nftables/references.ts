@@ -54,6 +54,8 @@ function addReference(statement: Statement, keys: Set<ObjectKey>): void {
     case "notrack":
     case "queue":
     case "reject":
+    case "restore-destination":
+    case "set-reset-flag":
     case "set-dscp":
     case "set-mark":
     case "set-priority":

@@ -1,7 +1,6 @@
 import { pluralize } from "@bulrush/base";
-import { type NftOperation, objectOf, type TableReadback, type TableState, type Transaction } from "@bulrush/nftables";
+import { type NftOperation, objectOf, type Transaction } from "@bulrush/nftables";
 import type { DriftItem } from "../../api/drift-report.ts";
-import { isDomainUpdateChain } from "./tables.ts";
 
 export type RulesetDriftKind = "chain" | "set" | "map";
 
@@ -130,24 +129,4 @@ function count(operation: NftOperation, tally: Tally): void {
       return;
     default:
   }
-}
-
-/**
- * Returns true if packets may be bypassing the table: it is missing or dormant, or a non-NAT base chain or one of its
- * direct jump targets is missing or unexpectedly empty.
- */
-export function isUnfiltered(desired: TableState, actual: TableReadback | undefined): boolean {
-  if (actual === undefined || actual.dormant) return true;
-  for (const { base, name, rules } of desired.chains.values()) {
-    if (base === undefined || base.type === "nat" || isDomainUpdateChain(name)) continue;
-    const targets = rules.flatMap(({ statements }) =>
-      statements.flatMap((statement) =>
-        statement.kind === "verdict" && "chain" in statement.verdict ? [statement.verdict.chain] : [],
-      ),
-    );
-    const lacksRules = (chain: string): boolean =>
-      desired.chains.get(chain)?.rules.length !== 0 && (actual.chains.get(chain)?.rules ?? []).length === 0;
-    if ([name, ...targets].some(lacksRules)) return true;
-  }
-  return false;
 }

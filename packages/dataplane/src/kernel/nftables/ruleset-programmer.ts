@@ -2,7 +2,6 @@ import { CodedError, messageOf } from "@bulrush/base";
 import { type TableReadback, type TableRef, type TableState, Transaction } from "@bulrush/nftables";
 import type { DriftItem } from "../../api/drift-report.ts";
 import type { DesiredTable } from "./desired-table.ts";
-import { GapDetector, type GapOptions } from "./gap-detector.ts";
 import { planCreation, planEmptying, planSync, planUpdate } from "./keep-hooks.ts";
 import { type DifferingSets, LargeSetReader, readWithoutLargeSets, withoutElements } from "./large-set-reader.ts";
 import { failuresIn, rejectedObjects } from "./rejected-objects.ts";
@@ -21,7 +20,16 @@ import {
 import { type RunnerOptions, TransactionRunner } from "./transaction-runner.ts";
 import { type Disposal, type RetryOptions, WriteRetrier } from "./write-retrier.ts";
 
-export interface ProgrammerOptions extends GapOptions, RetryOptions, RunnerOptions {
+/** Follows the changes of the ruleset. */
+export interface WriteObserver {
+  /** Receives the planned difference from the last write, which may be empty, and can add operations to it. */
+  extend(plan: Transaction): void;
+  /** Called when the tables may have changed in any other way: at the first write, a repair or a rebuild. */
+  invalidate(): void;
+}
+
+export interface ProgrammerOptions extends RetryOptions, RunnerOptions {
+  readonly observer?: WriteObserver;
   readonly tables: readonly DesiredTable[];
   /** A table that only observes packets. It is skipped for whatever reason the kernel keeps rejecting it. */
   readonly expendable?: DesiredTable;
@@ -42,8 +50,7 @@ export interface ProgrammerOptions extends GapOptions, RetryOptions, RunnerOptio
  * last two attempts.
  *
  * After three failed attempts, rejected chains switch to their fail-closed fallback rules if they have any, and
- * a rejected expendable table is skipped until restart. write-retrier.ts counts the attempts, and gap-detector.ts
- * decides whether packets may have bypassed policy.
+ * a rejected expendable table is skipped until restart. write-retrier.ts counts the attempts.
  *
  * A failed transaction changes nothing. New large, interval or domain name sets are written first and tables are
  * deleted last (stage-transaction.ts), and an oversized transaction is split (transaction-runner.ts). These sequences
@@ -54,7 +61,6 @@ export interface ProgrammerOptions extends GapOptions, RetryOptions, RunnerOptio
 export class RulesetProgrammer {
   readonly #options: ProgrammerOptions;
   readonly #largeSets: LargeSetReader;
-  readonly #gaps: GapDetector;
   readonly #runner: TransactionRunner;
   readonly #retrier: WriteRetrier;
   #tables: readonly DesiredTable[];
@@ -69,7 +75,6 @@ export class RulesetProgrammer {
     this.#options = options;
     this.#largeSets = new LargeSetReader(options.nft, options.clock);
     this.#tables = options.tables;
-    this.#gaps = new GapDetector(options);
     this.#runner = new TransactionRunner(options);
     this.#retrier = new WriteRetrier(options, {
       attempt: (rebuild) => this.#write(rebuild),
@@ -108,7 +113,6 @@ export class RulesetProgrammer {
    * @throws DataplaneError DATAPLANE_PROGRAM if every attempt fails.
    */
   async apply(): Promise<void> {
-    this.#gaps.start();
     if (this.#inSync) {
       await this.#retrier.run();
       await this.#refresh();
@@ -119,13 +123,11 @@ export class RulesetProgrammer {
   /** Makes one attempt to write the ruleset. Rebuilds the tables if `rebuild` is given. */
   #write(rebuild: Disposal | undefined): void {
     const recovery = this.#inSync || rebuild !== undefined ? undefined : this.#planRecovery();
-    if (recovery !== undefined && this.#hasApplied) this.#gaps.checkRepair(recovery.plan, recovery.pendingKeys);
     if (rebuild !== undefined) this.#rebuild(rebuild);
     else this.#run(recovery?.plan ?? this.#planChanges());
     if (recovery !== undefined) this.#afterResync(recovery.plan, recovery.pendingKeys);
     for (const table of this.#tables) table.markApplied();
     this.#inSync = true;
-    this.#gaps.close();
     this.#hasApplied = true;
     // Only a read-back finds the standby copies of tables that are no longer needed.
     if (recovery !== undefined) this.#mayHaveStandby = false;
@@ -166,7 +168,6 @@ export class RulesetProgrammer {
       return;
     }
     try {
-      this.#gaps.checkRepair(plan, new Set());
       this.#run(plan);
       this.#afterResync(plan, new Set());
     } catch (error) {
@@ -184,11 +185,6 @@ export class RulesetProgrammer {
     return rulesetDrift(this.#planFromKernel()).items;
   }
 
-  /** Runs a transaction on another watched table, which must not count as an external change. Throws an NftError. */
-  runOwn(transaction: Transaction): void {
-    this.#runner.runOwn(transaction);
-  }
-
   #planChanges(): Transaction {
     const transaction = new Transaction();
     for (const table of this.#tables) {
@@ -198,6 +194,7 @@ export class RulesetProgrammer {
       if (table.shouldExist && !table.wasCreated) transaction.append(planCreation(table));
       transaction.append(planUpdate(difference.desired, difference.current));
     }
+    this.#options.observer?.extend(transaction);
     return transaction;
   }
 
@@ -229,9 +226,7 @@ export class RulesetProgrammer {
         continue;
       }
       this.#options.counters.nftReads++;
-      const desired = table.state();
-      if (!this.#hasApplied) this.#gaps.checkStartup(table, desired, actual);
-      transaction.append(planSync(desired, actual));
+      transaction.append(planSync(table.state(), actual));
     }
     this.#planStandbyCleanup(transaction);
     watch?.recordReadBack({ cpuMs: clock.cpuMs() - startCpuMs, endMs: clock.monotonicMs() });
@@ -244,8 +239,7 @@ export class RulesetProgrammer {
    */
   #rebuild(disposal: Disposal): void {
     const { nft } = this.#options;
-    const gapOperations = this.#gaps.operations();
-    if (!gapOperations.isEmpty) this.#runner.runOne(gapOperations);
+    this.#options.observer?.invalidate();
     const obsolete = this.#tables.filter((table) => !table.shouldExist && table.difference() !== undefined);
     const desired = this.#tables.filter((table) => table.shouldExist).map((table) => table.state());
     const standby = desired.map(standbyOf);
@@ -322,19 +316,18 @@ export class RulesetProgrammer {
     // At startup, a set of another type means a takeover or a change of layout, whose old base chains may not fit.
     if (recreatesIntervalSet(transaction)) this.#rebuild(this.#hasApplied ? "empty" : "delete");
     else {
-      const [first = new Transaction(), ...others] = stageTableActivation(transaction);
-      const parts = [this.#gaps.operations().append(first), ...others]
+      const parts = stageTableActivation(transaction)
         .flatMap(stageLargeSets)
         .flatMap(stageIntervalSets)
         .flatMap(stageDomainSet);
       for (const part of parts) this.#runner.runOrSplit(part);
     }
-    this.#gaps.close();
   }
 
   /** Follows each successful write that was planned from a read-back: the first one, and each repair. */
   #afterResync(repair: Transaction, pendingKeys: ReadonlySet<string>): void {
     this.#countDrift(repair, pendingKeys);
+    this.#options.observer?.invalidate();
     this.#options.onDomainSetWritable?.();
   }
 

@@ -2,6 +2,20 @@ import { type NftConnection, type NftOperation, Transaction } from "@bulrush/nft
 import { LARGE_SET_ELEMENTS } from "./desired-set.ts";
 import { DOMAIN_UPDATE_CHAINS, isDomainUpdateChain } from "./tables.ts";
 
+/** A transaction with up to this many rules and elements fits in the smallest socket buffer. */
+const MAX_SMALL_CHANGES = 300;
+
+/** Returns true if a transaction needs no stages or parts, and all its changes become visible at one instant. */
+export function isSingleCommit({ operations }: Transaction): boolean {
+  let changes = 0;
+  for (const operation of operations) {
+    if (operation.kind === "add-table" || enablesDomainUpdates(operation) || createsTimeoutSet(operation)) return false;
+    if ("set" in operation && typeof operation.set === "object" && operation.set.interval) return false;
+    changes += "elements" in operation ? operation.elements.length : 1;
+  }
+  return changes <= MAX_SMALL_CHANGES;
+}
+
 /**
  * Splits a transaction so that each new large set is created and filled in its own transaction, before the rest. The
  * kernel runs one transaction at a time, so a long one would block kube-proxy and the CNI plugins for seconds.

@@ -40,6 +40,8 @@ function replace(statement: Statement, rule: RuleState): readonly Statement[] | 
     case "connlimit":
     case "masquerade":
     case "nflog":
+    case "restore-destination":
+    case "set-reset-flag":
       return undefined;
     default:
       return [statement];

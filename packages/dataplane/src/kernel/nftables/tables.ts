@@ -23,6 +23,9 @@ export function isDomainUpdateChain(name: string): boolean {
   return name === receive || name === apply || name === acknowledge;
 }
 
+/** The base chain through which the agent allows resets (render/recheck/lease.ts). */
+export const LEASE_CHAIN = "conn-LEASE";
+
 const HOOKS = ["prerouting", "input", "forward", "output", "postrouting"];
 
 /**
@@ -37,6 +40,8 @@ export const BASE_CHAIN_NAMES: readonly string[] = [
   "filter-OUTPUT-LATE",
   "filter-POSTROUTING-LATE",
   "filter-INPUT-TUNNEL",
+  "filter-PREROUTING-RESET",
+  LEASE_CHAIN,
   "filter-PREROUTING-TUNNEL",
   DOMAIN_UPDATE_CHAINS.receive,
   DOMAIN_UPDATE_CHAINS.acknowledge,

@@ -83,13 +83,6 @@ export class TransactionRunner {
     });
   }
 
-  /** Runs a transaction on another watched table, which must not count as an external change. Throws an NftError. */
-  runOwn(transaction: Transaction): void {
-    const { nft, watch } = this.#options;
-    if (watch === undefined) nft.run(transaction);
-    else this.#runUnwatched(transaction, watch);
-  }
-
   /**
    * Runs a transaction while the drift watch is paused, and then tells the watch what other processes changed meanwhile.
    * For a large transaction, only the ruleset's generation number is affordable, which names no table.

@@ -1,21 +1,24 @@
 import type { Direction } from "@bulrush/model";
+import type { Operand } from "@bulrush/nftables";
 import type { DataplaneHostEndpoint, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import type { Interfaces } from "../../../kernel/interfaces.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { LOOPBACK } from "../../../kernel/uplinks.ts";
 import { hostDispatch } from "../render/dispatch.ts";
-import { type EndpointChainInput, renderEndpointChain } from "../render/endpoint-chain.ts";
-import { type Layer, layered } from "../render/layer.ts";
+import { type EndpointChainInput, recheckFailsafeRules, renderEndpointChain } from "../render/endpoint-chain.ts";
+import { failsafeChainName } from "../render/failsafe-chains.ts";
+import { isRecheckLayer, type Layer, layered, RECHECK_LAYERS } from "../render/layer.ts";
 import { endpointChain } from "../render/names.ts";
+import { addressAt, dispatchName, ROLES, sideOf } from "../render/recheck/path-chains.ts";
 import { equals } from "../render/statements.ts";
 import { CHAIN } from "../render/topology.ts";
-import { interfaceOn, workloadMatches } from "../render/workload-match.ts";
+import { interfaceOn, type PacketSide, workloadMatches } from "../render/workload-match.ts";
 import { type InterfaceAssignment, matchHostEndpoints } from "./host-endpoint-match.ts";
 import type { Manager } from "./manager.ts";
 import type { PodNetworkManager } from "./pod-network-manager.ts";
 import type { PolicyGroups } from "./policy-groups.ts";
-import { dropOnFailure } from "./render-guard.ts";
+import { denyOnFailure, dropOnFailure } from "./render-guard.ts";
 
 /** Describes how one kind of host endpoint policy is enforced. */
 interface Stage {
@@ -52,13 +55,22 @@ const VARIANTS: readonly Variant[] = [
   ["mangle", "host", "egress"],
   ["filter", "forward", "ingress"],
   ["filter", "forward", "egress"],
+  ...RECHECK_LAYERS.flatMap((layer): Variant[] => [
+    [layer, "untracked", "ingress"],
+    [layer, "untracked", "egress"],
+    [layer, "host", "ingress"],
+    [layer, "host", "egress"],
+    [layer, "pre-dnat", "ingress"],
+    [layer, "forward", "ingress"],
+    [layer, "forward", "egress"],
+  ]),
 ];
 
 /** Placeholder for the interface name in the chain names of the wildcard host endpoint. */
 const ANY_INTERFACE = "any-interface-at-all";
 
 /**
- * Matches host endpoints to interfaces and maintains their endpoint and dispatch chains in raw, mangle and filter.
+ * Matches host endpoints to interfaces and maintains their endpoint and dispatch chains in each layer.
  *
  * Invariant: `#registered` contains exactly the full names of the registered endpoint chains.
  */
@@ -144,27 +156,43 @@ export class HostEndpointsManager implements Manager {
         ? undefined
         : this.#registerEndpoint(variant, ANY_INTERFACE, wildcard);
     for (const [family, table] of this.#tables) {
-      const workloads =
-        stage.wildcard === "all" ? [] : workloadMatches(side, this.#config, this.#pods.topology, family);
-      const except = kind === "forward" ? workloads : [[equals(interfaceOn(side), LOOPBACK)], ...workloads];
-      const fallback = target === undefined ? undefined : { chain: target, except };
-      const { chain, map } = hostDispatch(layer, stage.dispatch[direction], side, chains, fallback);
-      table.registerChain(chain.name, () => chain);
-      table.registerMap(map);
+      const register = (name: string, packetSide: PacketSide, mapName?: string, podAddress?: Operand): void => {
+        const workloads =
+          stage.wildcard === "all"
+            ? []
+            : workloadMatches(packetSide, this.#config, this.#pods.topology, family, podAddress);
+        const except = kind === "forward" ? workloads : [[equals(interfaceOn(packetSide), LOOPBACK)], ...workloads];
+        const fallback = target === undefined ? undefined : { chain: target, except };
+        const { chain, map } = hostDispatch(layer, name, packetSide, chains, fallback, mapName);
+        table.registerChain(chain.name, () => chain);
+        table.registerMap(map);
+      };
+      if (!isRecheckLayer(layer)) register(stage.dispatch[direction], side);
+      else
+        for (const role of ROLES)
+          register(
+            dispatchName(kind, direction, role),
+            sideOf(side, role),
+            dispatchName(kind, direction),
+            addressAt(side, layer, family),
+          );
     }
   }
 
   /** Registers a host endpoint's chain and returns the chain name without the layer prefix. */
   #registerEndpoint([layer, kind, direction]: Variant, interfaceName: string, id: string): string {
-    const name = endpointChain(kind === "forward" ? kind : "host", direction, interfaceName);
+    const isRecheck = isRecheckLayer(layer);
+    const name = endpointChain(isRecheck || kind === "forward" ? kind : "host", direction, interfaceName);
     const endpoint = this.#endpoints.get(id);
     if (endpoint === undefined) return name;
     const tiers = this.#groups.group(endpoint[STAGES[kind].tiers], direction);
     this.#groups.setReferences(layered(layer, name), layer, direction, tiers);
-    const failsafe = direction === "ingress" ? CHAIN.failsafeIn : CHAIN.failsafeOut;
-    const target = { name, layer, ...(kind === "forward" ? {} : { failsafeChain: failsafe }) };
+    const failsafe = kind === "forward" ? undefined : failsafeChainName(direction, isRecheck ? kind : undefined);
+    const target = { name, layer, ...(failsafe !== undefined && { failsafeChain: failsafe }) };
     const input = { ...target, direction, kind, adminUp: true, tiers, profiles: endpoint.profile_ids };
-    const guard = dropOnFailure(`host endpoint ${id}`, kind === "forward" ? undefined : layered(layer, failsafe));
+    const guard = isRecheck
+      ? denyOnFailure(`host endpoint ${id}`, this.#config, recheckFailsafeRules(target, this.#config))
+      : dropOnFailure(`host endpoint ${id}`, failsafe && layered(layer, failsafe));
     this.#registered.add(layered(layer, name));
     for (const table of this.#tables.values())
       table.registerChain(layered(layer, name), () => renderEndpointChain(input, this.#config), guard);

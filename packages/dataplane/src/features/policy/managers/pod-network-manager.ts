@@ -142,6 +142,10 @@ export class PodNetworkManager implements Manager {
     return this.#network.cidrs;
   }
 
+  get network(): PodNetwork {
+    return this.#network;
+  }
+
   get topology(): PodTopology {
     const { bridges, cidrs, interfaces } = this.#network;
     return { discoveredPods: cidrs.length + interfaces.length > 0, podBridges: bridges.length > 0 };

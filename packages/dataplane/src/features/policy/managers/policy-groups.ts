@@ -75,7 +75,8 @@ export class PolicyGroups implements Manager {
       if (group.length > 1)
         retain(groupChain(direction, group), () => renderGroupChain(layer, direction, group, this.#config));
     for (const run of tierRuns(layer, tiers))
-      if (run.length > 1) retain(tierRunChain(direction, run), () => renderTierRunChain(direction, run, this.#config));
+      if (run.length > 1)
+        retain(tierRunChain(direction, run), () => renderTierRunChain(layer, direction, run, this.#config));
     for (const name of this.#groupsByEndpointChain.get(endpointChain) ?? []) this.#release(name);
     if (names.length === 0) this.#groupsByEndpointChain.delete(endpointChain);
     else this.#groupsByEndpointChain.set(endpointChain, names);
@@ -95,8 +96,9 @@ export class PolicyGroups implements Manager {
     const count = this.#refCounts.get(name);
     this.#refCounts.set(name, (count ?? 0) + 1);
     if (count !== undefined) return name;
-    const chain = render();
-    for (const table of this.#tables.values()) table.registerChain(name, () => chain);
+    // The IP families share the chain, and the `mirror` layer rarely needs it.
+    let chain: ChainState | undefined;
+    for (const table of this.#tables.values()) table.registerChain(name, () => (chain ??= render()));
     return name;
   }
 

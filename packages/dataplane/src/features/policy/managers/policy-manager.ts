@@ -3,12 +3,12 @@ import { ipSetsOfRules } from "@bulrush/calc/references";
 import type { DataplaneRule, PolicyID, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
-import { layered } from "../render/layer.ts";
+import { isRecheckChain, isRecheckLayer, layered } from "../render/layer.ts";
 import { ownerOfChain, shortPolicyId } from "../render/names.ts";
 import { type PolicyChain, policyChains, profileChains, renderPolicyChain } from "../render/policy-chains.ts";
 import type { IpSetsManager } from "./ip-sets-manager.ts";
 import type { Manager } from "./manager.ts";
-import { dropOnFailure, onlyAllows } from "./render-guard.ts";
+import { denyOnFailure, dropOnFailure, onlyAllows } from "./render-guard.ts";
 import { type PolicyUpdate, RulesetBudget } from "./ruleset-budget.ts";
 
 type RuleLists = Readonly<Record<"inbound_rules" | "outbound_rules", readonly DataplaneRule[]>>;
@@ -17,6 +17,8 @@ type RuleLists = Readonly<Record<"inbound_rules" | "outbound_rules", readonly Da
 interface Owner {
   readonly chains: readonly PolicyChain[];
   readonly setIds: ReadonlySet<string>;
+  /** The sets of the rules that do not just allow their members. */
+  readonly denyingSetIds: ReadonlySet<string>;
   /** The message of a policy. */
   readonly update: PolicyUpdate | undefined;
 }
@@ -45,7 +47,8 @@ export class PolicyManager implements Manager {
     for (const table of tables.values())
       table.guardMissingChain = (name) => {
         const object = ownerOfChain(name);
-        return object === undefined ? undefined : dropOnFailure(object);
+        if (object === undefined) return undefined;
+        return isRecheckChain(name) ? denyOnFailure(object, config) : dropOnFailure(object);
       };
   }
 
@@ -82,13 +85,18 @@ export class PolicyManager implements Manager {
     this.#stale.clear();
   }
 
+  /** Returns true if a new member of an IP set can make a rule deny a connection. */
+  mayDenyMembers(id: string): boolean {
+    return [...(this.#ownersBySet.get(id) ?? [])].some((key) => this.#owners.get(key)?.denyingSetIds.has(id));
+  }
+
   #onSetChange(id: string): void {
     for (const owner of this.#ownersBySet.get(id) ?? []) this.#stale.add(owner);
   }
 
   #put(key: string, chains: readonly PolicyChain[], rules: RuleLists, update?: PolicyUpdate): void {
     this.#remove(key, new Set(chains.map(({ layer, name }) => layered(layer, name))));
-    const owner: Owner = { chains, setIds: ipSetsOfRules(rules), update };
+    const owner: Owner = { chains, setIds: ipSetsOfRules(rules), denyingSetIds: denyingSets(rules), update };
     this.#owners.set(key, owner);
     for (const id of owner.setIds) addMember(this.#ownersBySet, id, key);
     this.#stale.add(key);
@@ -107,18 +115,34 @@ export class PolicyManager implements Manager {
 
   #register(object: string, chains: readonly PolicyChain[]): void {
     const owner = chains[0]?.owner;
-    const guard = { ...dropOnFailure(object), policy: owner?.kind === "policy" ? owner.id : undefined };
-    for (const [family, table] of this.#tables)
-      for (const chain of chains)
+    const policy = owner?.kind === "policy" ? owner.id : undefined;
+    const guards = {
+      first: { ...dropOnFailure(object), policy },
+      recheck: { ...denyOnFailure(object, this.#config), policy },
+    };
+    for (const chain of chains) {
+      const guard = isRecheckLayer(chain.layer) ? guards.recheck : guards.first;
+      const canOmit = policy !== undefined && onlyAllows(chain.rules);
+      for (const [family, table] of this.#tables)
         table.registerChain(
           layered(chain.layer, chain.name),
           () => {
             this.#budget.check(object);
             return renderPolicyChain(chain, family, this.#config, this.#ipSets.lookup(family));
           },
-          guard.policy !== undefined && onlyAllows(chain.rules) ? { ...guard, fallback: [] } : guard,
+          canOmit ? { ...guard, fallback: [] } : guard,
         );
+    }
   }
+}
+
+function denyingSets({ inbound_rules, outbound_rules }: RuleLists): ReadonlySet<string> {
+  const mayDeny = (rule: DataplaneRule): boolean =>
+    !onlyAllows([rule]) || Object.keys(rule).some((field) => field.startsWith("not_") && field.endsWith("_set_ids"));
+  return ipSetsOfRules({
+    inbound_rules: inbound_rules.filter(mayDeny),
+    outbound_rules: outbound_rules.filter(mayDeny),
+  });
 }
 
 function ownerKey(id: PolicyID): string {

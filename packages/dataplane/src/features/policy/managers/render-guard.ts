@@ -1,8 +1,11 @@
+import type { RuleState } from "@bulrush/nftables";
 import type { DataplaneRule } from "@bulrush/proto";
+import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import type { ChainGuard } from "../../../kernel/nftables/desired-table.ts";
 import { commented, rule } from "../render/layer.ts";
 import { dropAs } from "../render/named-drop.ts";
 import { jump } from "../render/statements.ts";
+import { deny } from "../render/verdicts.ts";
 
 const DROP_ALL = [commented("Failed to render rules", ...dropAs("failed-rules"))];
 
@@ -14,6 +17,15 @@ const DROP_ALL = [commented("Failed to render rules", ...dropAs("failed-rules"))
  */
 export function dropOnFailure(object: string, failsafeChain?: string): ChainGuard {
   return { object, fallback: failsafeChain === undefined ? DROP_ALL : [rule(jump(failsafeChain)), ...DROP_ALL] };
+}
+
+/** Like {@link dropOnFailure}, for a chain of the recheck's layers. `failsafe` has the rules to run first. */
+export function denyOnFailure(
+  object: string,
+  config: DataplaneConfig,
+  failsafe: readonly RuleState[] = [],
+): ChainGuard {
+  return { object, fallback: [...failsafe, rule(...deny("conn", config))] };
 }
 
 /**

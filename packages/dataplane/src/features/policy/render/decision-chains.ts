@@ -1,11 +1,11 @@
 import type { ChainState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
-import { chain, type Layer, layered, rule } from "./layer.ts";
+import { chain, type Layer, layered, RECHECK_LAYERS, rule } from "./layer.ts";
 import { goto, setMark } from "./statements.ts";
 import { CHAIN } from "./topology.ts";
 
-/** The chain layers (equivalents of iptables tables) in which policy is evaluated. */
-const LAYERS: readonly Layer[] = ["raw", "mangle", "filter"];
+/** The chain layers in which policy is evaluated. */
+const LAYERS: readonly Layer[] = ["raw", "mangle", "filter", ...RECHECK_LAYERS];
 
 /**
  * Returns the statement that ends an Allow or Pass rule: a goto to a shared chain that sets the mark bit and returns to
@@ -16,7 +16,7 @@ export function decide(layer: Layer, decision: "accepted" | "passed"): Statement
   return goto(layered(layer, CHAIN[decision]));
 }
 
-/** Renders the shared chains that set the accept and pass mark bits, once each for raw, mangle and filter. */
+/** Renders the shared chains that set the accept and pass mark bits, once for each layer. */
 export function decisionChains({ marks }: DataplaneConfig): ChainState[] {
   return LAYERS.flatMap((layer) => [
     chain(layer, CHAIN.accepted, [rule(setMark(marks.accept))]),

@@ -7,9 +7,23 @@ import { decide } from "./decision-chains.ts";
 import { chain, commented, type Layer, layered, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
 import { calicoMatches, type Guard, guardRules } from "./policy-guard.ts";
-import { addressKey, equals, established, fibType, goto, hasBits, inNet, RETURN, verdict } from "./statements.ts";
+import { CLOSES, NO_DATA_CHAIN } from "./recheck/tcp.ts";
+import {
+  addressKey,
+  equals,
+  established,
+  fibType,
+  goto,
+  hasBits,
+  inNet,
+  jump,
+  marked,
+  notInSet,
+  RETURN,
+  verdict,
+} from "./statements.ts";
 import { allow } from "./verdicts.ts";
-import { addressOn, interfaceOn, isForeign, isPodBridge, type PacketSide } from "./workload-match.ts";
+import { addressOn, interfaceOn, isForeign, isPodBridge, type PacketSide, POD_SETS } from "./workload-match.ts";
 
 /** A dispatch chain and a verdict map that it uses. */
 export interface Dispatch {
@@ -71,7 +85,7 @@ export function workloadDispatch(
   const isForeignFlow = hasBits("mark", config.marks.foreign);
   const unknownPods = allowsUnknownPods
     ? [...guard(foreignAddressCheck(side)), ...allowUnknownPods(config)]
-    : [commented("Unknown interface", ...dropAs("unknown-pod", "deny"))];
+    : [...allowClose(side, config), commented("Unknown interface", ...dropAs("unknown-pod", "deny"))];
   return {
     chain: chain("filter", name, [
       ...guard({ name: "foreign-flow", comment: "Connection of another network", matches: [isForeignFlow] }),
@@ -97,6 +111,15 @@ function groupDestinations({ missingFeatures }: DataplaneConfig, family: Family)
 /** Returns the source check of other programs' networks, such as Docker's. */
 function foreignAddressCheck(side: PacketSide): Guard {
   return { name: "unknown-pod", action: "deny", comment: "Pod address on another network", matches: [isForeign(side)] };
+}
+
+/** Renders the rules that let a pod close its connections after its endpoint is deleted, so that its peers do not wait. */
+function allowClose(side: PacketSide, config: DataplaneConfig): RuleState[] {
+  const isClose = [established(), ...CLOSES, notInSet(interfaceOn(side), POD_SETS.foreign)];
+  return [
+    rule(...isClose, jump(NO_DATA_CHAIN)),
+    commented("Close of an unknown pod", ...isClose, marked(config.marks.scratch0), ...allow("filter", config)),
+  ];
 }
 
 /** Renders the rules that treat an unknown pod like a pod that no policy selects. */
@@ -125,11 +148,12 @@ export function hostDispatch(
   side: PacketSide,
   chains: ChainByInterface,
   wildcard: WildcardDispatch | undefined,
+  mapName: string = name,
 ): Dispatch {
-  const rules: RuleState[] = [lookup(layer, name, side)];
+  const rules: RuleState[] = [lookup(layer, mapName, side)];
   if (wildcard !== undefined) {
     for (const match of wildcard.except) rules.push(rule(...match, verdict(RETURN)));
     rules.push(rule(goto(layered(layer, wildcard.chain))));
   }
-  return { chain: chain(layer, name, rules), map: dispatchMap(layer, name, chains) };
+  return { chain: chain(layer, name, rules), map: dispatchMap(layer, mapName, chains) };
 }

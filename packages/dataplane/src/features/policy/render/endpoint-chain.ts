@@ -4,7 +4,7 @@ import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { decide } from "./decision-chains.ts";
 import { flowLogRules } from "./flow-log-rule.ts";
-import { chain, commented, type Layer, layered, rule } from "./layer.ts";
+import { chain, commented, isRecheckLayer, type Layer, layered, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
 import { profileChain } from "./names.ts";
 import { groupChain, type GroupedTier, RETURN_STRIDE, type TierRun, tierRunChain, tierRuns } from "./policy-groups.ts";
@@ -91,6 +91,8 @@ function getCommonRules(layer: Layer, config: DataplaneConfig): CommonRules {
  * accept mark. Except in untracked chains, established flows skip policy and get the verdict of {@link allow}.
  */
 export function renderEndpointChain(input: EndpointChainInput, config: DataplaneConfig): ChainState {
+  if (isRecheckLayer(input.layer))
+    return chain(input.layer, input.name, [...recheckFailsafeRules(input, config), ...policyRules(input, config)]);
   if (!input.adminUp)
     return chain(input.layer, input.name, [
       commented("Endpoint admin down", ...dropAs("endpoint-down", input.layer === "filter" ? "deny" : "drop")),
@@ -104,10 +106,38 @@ export function renderEndpointChain(input: EndpointChainInput, config: Dataplane
     ...jumpIf(input.failsafeChain),
     ...(input.bindingRecord === undefined ? [] : [commented(input.bindingRecord, verdict({ kind: "continue" }))]),
     ...hairpinRules(input),
-    getCommonRules(input.layer, config).clearVerdict,
-    ...tierRuns(input.layer, input.tiers).flatMap((run) => runRules(input, run, config)),
-    ...endRules(input, config),
+    ...policyRules(input, config),
   ]);
+}
+
+function policyRules(input: EndpointChainInput, config: DataplaneConfig): RuleState[] {
+  // The shared chain of a run has default actions, which untracked and pre-DNAT tiers lack.
+  const runs = hasDefaultAction(input.kind) ? tierRuns(input.layer, input.tiers) : input.tiers.map((tier) => [tier]);
+  return [
+    getCommonRules(input.layer, config).clearVerdict,
+    ...runs.flatMap((run) => runRules(input, run, config)),
+    ...endRules(input, config),
+  ];
+}
+
+/** Untracked and pre-DNAT tiers have no default deny, because normal policy still follows. */
+function hasDefaultAction(kind: EndpointChainInput["kind"]): boolean {
+  return kind === "workload" || kind === "host" || kind === "forward";
+}
+
+/**
+ * In the recheck's layers, the failsafe chain returns with the scratch0 mark. As for a first packet, a failsafe port skips
+ * this endpoint's policy, but not the policy that follows.
+ */
+export function recheckFailsafeRules(
+  { failsafeChain, layer }: Pick<EndpointChainInput, "failsafeChain" | "layer">,
+  { marks }: DataplaneConfig,
+): RuleState[] {
+  if (failsafeChain === undefined) return [];
+  return [
+    rule(clearMark(marks.scratch0), jump(layered(layer, failsafeChain))),
+    rule(marked(marks.scratch0), verdict(RETURN)),
+  ];
 }
 
 /**
@@ -130,10 +160,15 @@ function hairpinRules({ hairpin, layer }: EndpointChainInput): RuleState[] {
   return [commented("Service hairpin", ...hairpin, COUNTER, decide(layer, "accepted"))];
 }
 
-/** Renders the shared chain of a run of tiers. All kinds of endpoint chains in the filter layer treat tiers alike. */
-export function renderTierRunChain(direction: Direction, tiers: TierRun, config: DataplaneConfig): ChainState {
-  const rules = tierRules({ direction, kind: "workload", layer: "filter", tiers }, config);
-  return chain("filter", tierRunChain(direction, tiers), rules);
+/** Renders the shared chain of a run of tiers, for the kinds of endpoint chains that have default actions. */
+export function renderTierRunChain(
+  layer: Layer,
+  direction: Direction,
+  tiers: TierRun,
+  config: DataplaneConfig,
+): ChainState {
+  const rules = tierRules({ direction, kind: "workload", layer, tiers }, config);
+  return chain(layer, tierRunChain(direction, tiers), rules);
 }
 
 /** Renders a single tier in place, or the jump to a longer run. A denial that returns also has the accept mark. */
@@ -158,7 +193,7 @@ function tierRules(
 ): RuleState[] {
   const { pass } = config.marks;
   const { jumpTo, jumpIfUndecided, returnAccepted, untrackAccepted } = getCommonRules(layer, config);
-  const earlyReturn = kind === "untracked" ? [untrackAccepted, returnAccepted] : [returnAccepted];
+  const earlyReturn = layer === "raw" ? [untrackAccepted, returnAccepted] : [returnAccepted];
   const rules: RuleState[] = [];
   for (const { defaultAction, groups, name } of tiers) {
     rules.push(commented(sanitizeComment(`Start of tier ${name}`), clearMark(pass)));
@@ -168,19 +203,22 @@ function tierRules(
       rules.push(i === 0 ? jumpTo(target) : jumpIfUndecided(target));
     }
     if (groups.length > 0) pushAll(rules, earlyReturn);
-    // Untracked and pre-DNAT tiers have no default deny, because normal policy still follows.
-    const hasDefaultAction = kind === "workload" || kind === "host" || kind === "forward";
-    if (hasDefaultAction && defaultAction !== "Pass")
+    if (hasDefaultAction(kind) && defaultAction !== "Pass")
       pushAll(rules, [
         ...flowLogRules(
           [unmarked(pass)],
           { verdict: "deny", direction, tier: name, policy: "", rule: "end of tier" },
-          config,
+          flowLogOf(layer, config),
         ),
         commented(sanitizeComment(`End of tier ${name}`), unmarked(pass), ...deny(layer, config)),
       ]);
   }
   return rules;
+}
+
+/** The flow record has a connection's first packet, so the recheck's layers log nothing. */
+function flowLogOf(layer: Layer, { packetLog }: DataplaneConfig): Pick<DataplaneConfig, "packetLog"> {
+  return { packetLog: packetLog && !isRecheckLayer(layer) };
 }
 
 /** Renders the rules for packets that no tier allowed or denied. */
@@ -202,7 +240,11 @@ function endRules(input: EndpointChainInput, config: DataplaneConfig): RuleState
           rule(jump(layered(layer, profileChain(direction, profile)))),
           getCommonRules(layer, config).returnAccepted,
         ]),
-        ...flowLogRules([], { verdict: "deny", direction, tier: "", policy: "", rule: "no profile" }, config),
+        ...flowLogRules(
+          [],
+          { verdict: "deny", direction, tier: "", policy: "", rule: "no profile" },
+          flowLogOf(layer, config),
+        ),
         getCommonRules(layer, config).noProfile,
       ];
   }

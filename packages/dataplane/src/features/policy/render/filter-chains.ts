@@ -6,6 +6,7 @@ import { BRIDGED_ICMPV6, DHCP_REQUEST } from "./bridge-chains.ts";
 import { SKIP_RELAYED } from "./ipvs-chains.ts";
 import { chain, commented, layered, rule } from "./layer.ts";
 import { dropAs } from "./named-drop.ts";
+import { recheckRules } from "./recheck/judge-chains.ts";
 import type { SetLookup } from "./set-shape.ts";
 import {
   ACCEPT,
@@ -152,6 +153,7 @@ export function relayChain(config: DataplaneConfig, topology: Topology, family: 
     checkTunnelTransit(family),
     ...checkRoutingTransit(config, topology),
     rule(clearMark(pass + relay + scratch0 + scratch1)),
+    ...recheckRules("relayed", topology),
     ...transitRules(config, topology, family, dropMarked(config)),
   ]);
 }

@@ -19,8 +19,11 @@ import { HOOK_CHAIN, type Layer, layered, rule } from "./layer.ts";
 import { manglePostroutingChain, manglePreroutingChain } from "./mangle-chains.ts";
 import { hasPostrouting, natPostroutingChain } from "./nat-chains.ts";
 import { rawFromWorkloadChain, rawOutputChain, rawPreroutingChain } from "./raw-chains.ts";
+import { admitRules, recheckChains, recheckRules, resetEndedRules } from "./recheck/judge-chains.ts";
+import { leaseChain } from "./recheck/lease.ts";
+import { noDataChain } from "./recheck/tcp.ts";
 import type { SetLookup } from "./set-shape.ts";
-import { clearMark, jump } from "./statements.ts";
+import { clearMark, jump, unmarked } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
 import { rejectChain } from "./verdicts.ts";
 
@@ -39,6 +42,7 @@ export interface FixedChains {
 const PRIORITY = {
   raw: -300,
   mangle: -150,
+  beforeDnat: -115,
   filter: 0,
   beforeIpvs: 97,
   afterIpvs: 101,
@@ -58,25 +62,37 @@ const PRIORITY = {
  *                                                                                 │
  *     host-sourced packet ──> raw-OUTPUT ──> filter-OUTPUT ───────────────────────┘
  *
- * Service traffic in kube-proxy's IPVS mode takes another path: see ipvs-chains.ts.
+ * Service traffic in kube-proxy's IPVS mode takes another path: see ipvs-chains.ts. Established packets are first
+ * judged again: see recheck/judge-chains.ts.
  *
  * While a table is replaced, a packet passes two copies of each base chain in a row. That must not change its verdict.
  */
 export function fixedChains(config: DataplaneConfig, topology: Topology, family: Family, sets: SetLookup): FixedChains {
   const clear = rule(clearMark(config.marks.all));
+  const admit = admitRules(topology);
+  const resetEnded = resetEndedRules(topology, family);
+  const lateOutput = [markRelayed(config), ...recheckRules("output", topology, unmarked(config.marks.relay)), ...admit];
   const base: ChainState[] = [
     baseChain("raw", "prerouting", PRIORITY.raw, CHAIN.prerouting),
-    { ...hookChain("filter", "input", PRIORITY.beforeIpvs, beforeIpvs(topology)), name: EARLY_INPUT },
+    {
+      ...hookChain("filter", "input", PRIORITY.beforeIpvs, [...resetEnded, ...beforeIpvs(topology)]),
+      name: EARLY_INPUT,
+    },
     hookChain("filter", "input", PRIORITY.afterIpvs, afterIpvs(config, topology)),
-    baseChain("filter", "forward", PRIORITY.filter, CHAIN.forward, forwardEnd(config, topology)),
-    { ...hookChain("filter", "output", PRIORITY.last, [markRelayed(config)]), name: "filter-OUTPUT-LATE" },
+    hookChain("filter", "forward", PRIORITY.filter, [
+      ...recheckRules("forward", topology),
+      rule(jump(layered("filter", CHAIN.forward))),
+      ...forwardEnd(config, topology),
+      ...admit,
+    ]),
+    { ...hookChain("filter", "output", PRIORITY.last, lateOutput), name: "filter-OUTPUT-LATE" },
     hookChain("filter", "postrouting", PRIORITY.filter, [
       ...whenRelayed(config, jump(layered("filter", CHAIN.relay))),
       clear,
     ]),
     // An accept skips the rest of a chain, so chains of their own clear the marks. A mark would otherwise reach the
     // route lookups for a tunnel's outer packet and for a socket's replies, and the policies of IPsec.
-    { ...hookChain("filter", "input", PRIORITY.last, [clearFilterMarks(config)]), name: "filter-INPUT-LATE" },
+    { ...hookChain("filter", "input", PRIORITY.last, [clearFilterMarks(config), ...admit]), name: "filter-INPUT-LATE" },
     { ...hookChain("filter", "postrouting", PRIORITY.last, [clear]), name: "filter-POSTROUTING-LATE" },
   ];
   const others: ChainState[] = [
@@ -89,7 +105,16 @@ export function fixedChains(config: DataplaneConfig, topology: Topology, family:
     rejectChain(config, topology),
     cidrBlockChain(config, topology, family),
     ...decisionChains(config),
+    noDataChain(family, config.marks),
+    ...recheckChains({ config, topology, family, sets }),
   ];
+  if (topology.recheck !== undefined) base.push(leaseChain(config.marks));
+  // A kernel that cannot modify packets cannot undo NAT for a bridged pod's reset, so that must precede DNAT.
+  if (topology.recheck !== undefined && topology.podBridges && config.missingFeatures.has("dscp"))
+    base.push({
+      ...hookChain("filter", "prerouting", PRIORITY.beforeDnat, resetEnded),
+      name: "filter-PREROUTING-RESET",
+    });
   if (topology.hostEndpoints) {
     base.push(
       baseChain("mangle", "prerouting", PRIORITY.mangle, CHAIN.prerouting),
@@ -118,14 +143,8 @@ export function fixedChains(config: DataplaneConfig, topology: Topology, family:
   return { base, others };
 }
 
-function baseChain(
-  layer: Layer,
-  hookName: BaseChain["hook"],
-  priority: number,
-  target: string,
-  after: readonly RuleState[] = [],
-): ChainState {
-  return hookChain(layer, hookName, priority, [rule(jump(layered(layer, target))), ...after]);
+function baseChain(layer: Layer, hookName: BaseChain["hook"], priority: number, target: string): ChainState {
+  return hookChain(layer, hookName, priority, [rule(jump(layered(layer, target)))]);
 }
 
 function hookChain(

@@ -18,6 +18,7 @@
 import type { RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { commented, layered, rule } from "./layer.ts";
+import { recheckRules } from "./recheck/judge-chains.ts";
 import {
   clearMark,
   equals,
@@ -65,7 +66,7 @@ export function beforeIpvs({ podBridges }: Topology): RuleState[] {
 }
 
 /** Renders the rules of the input hook that follow IPVS. Packets that reach them are for this host. */
-export function afterIpvs({ marks }: DataplaneConfig, { podBridges }: Topology): RuleState[] {
+export function afterIpvs({ marks }: DataplaneConfig, topology: Topology): RuleState[] {
   return [
     // While a standby table is active too, a packet passes this chain twice. Host policy in the first pass clears the
     // mark that identifies a tunnel's peer, so a second check would drop the packet. The next rule clears the
@@ -73,7 +74,8 @@ export function afterIpvs({ marks }: DataplaneConfig, { podBridges }: Topology):
     // A program that sets the priority to 0 between the two input chains turns the check off.
     checkTunnelInput(CHAIN.tunnelInput, [HAS_PRIORITY]),
     rule(CLEAR_TAG, clearMark(marks.drop)),
-    ...(podBridges ? [rule(...BRIDGED_REPLY, verdict(RETURN))] : []),
+    ...recheckRules("input", topology),
+    ...(topology.podBridges ? [rule(...BRIDGED_REPLY, verdict(RETURN))] : []),
     rule(jump(INPUT)),
   ];
 }

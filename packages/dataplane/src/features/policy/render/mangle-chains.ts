@@ -4,6 +4,7 @@ import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { dscpRules } from "./dscp-chain.ts";
 import { whenRelayed } from "./ipvs-chains.ts";
 import { chain, layered, rule } from "./layer.ts";
+import { recheckRules } from "./recheck/judge-chains.ts";
 import type { SetLookup } from "./set-shape.ts";
 import { clearMark, destinationTranslated, established, jump, marked, RETURN, verdict } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
@@ -37,6 +38,8 @@ export function manglePostroutingChain(
   const dscp = topology.dscp[family] ? dscpRules(config, family, sets) : [];
   if (!topology.hostEndpoints) return chain(LAYER, CHAIN.postrouting, dscp);
   return chain(LAYER, CHAIN.postrouting, [
+    // The output hook leaves these packets to this one with the pass mark.
+    ...recheckRules("translated", topology, marked(pass)),
     ...dscp,
     ...whenRelayed(config, verdict(RETURN)),
     rule(marked(accept), verdict(RETURN)),

@@ -12,14 +12,15 @@ import type { FlowSource } from "../../../api/flow-record.ts";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { flowLogRules } from "./flow-log-rule.ts";
 import { rule } from "./layer.ts";
-import { COUNTER, DROP, goto, jump, RETURN, verdict } from "./statements.ts";
+import { COUNTER, DROP, goto, isProtocol, jump, RETURN, verdict } from "./statements.ts";
 import { deny, denyImmediately, REJECT } from "./verdicts.ts";
 
 /**
  * How the packet is stopped. `deny` and `refuse` follow `NftablesFilterDenyAction`, as {@link deny} in filter and
  * {@link denyImmediately} do. `reset` asks `cali-reject` for a TCP reset, by the drop mark without the accept mark.
+ * `rst` sends one itself.
  */
-export type Action = "drop" | "reject" | "deny" | "refuse" | "reset";
+export type Action = "drop" | "reject" | "deny" | "refuse" | "reset" | "rst";
 
 /** The chain in which a built-in drop ends. Its last rule has the counter. */
 export interface DropChain extends ChainState {
@@ -52,6 +53,7 @@ export function dropChains(config: DataplaneConfig): DropChain[] {
     deny: deny("filter", config),
     refuse: denyImmediately(config),
     reset: [COUNTER, { kind: "set-mark", mask: accept + mark, value: mark }, verdict(RETURN)],
+    rst: [isProtocol("tcp"), COUNTER, { kind: "reject", with: "tcp-reset" }],
   };
   const dropping = (Object.keys(BUILT_IN_DROPS) as DropName[]).flatMap((drop) => {
     const sample = sampleRules(drop, "deny", config);

@@ -42,6 +42,11 @@ export function boundedName(prefix: string, suffix: string, limit: number = MAX_
   return `${prefix}_${hash}`.slice(0, limit);
 }
 
+/** Returns 16 hexadecimal digits, which is too many for a tenant to find a text with the hash of another's. */
+export function shortHash(text: string): string {
+  return createHash("sha256").update(text).digest("hex").slice(0, 16);
+}
+
 /** Formats a policy ID as a unique string, such as "np/default/allow-dns" or "gnp/base". */
 // The endpoints of a batch share their ID objects, so each is formatted once instead of once per endpoint.
 export const shortPolicyId: (id: PolicyID) => string = memoize(4096, ({ kind, namespace, name }: PolicyID) =>
@@ -64,11 +69,16 @@ export function ownerOfChain(name: string): string | undefined {
   return id === undefined ? undefined : `${kind === "p" ? "policy" : "profile"} ${id}`;
 }
 
-/** Endpoint chain name prefixes for workloads, host endpoints, and traffic forwarded through host endpoints. */
+/**
+ * Endpoint chain name prefixes for workloads, host endpoints, and traffic forwarded through host endpoints. The last two
+ * occur only in the recheck's layers, which have all kinds of host policy side by side.
+ */
 const ENDPOINT_PREFIX = {
   workload: { ingress: "cali-tw-", egress: "cali-fw-" },
   host: { ingress: "cali-fh-", egress: "cali-th-" },
   forward: { ingress: "cali-fhfw-", egress: "cali-thfw-" },
+  untracked: { ingress: "cali-fhut-", egress: "cali-thut-" },
+  "pre-dnat": { ingress: "cali-fhpd-", egress: "cali-thpd-" },
 } as const;
 
 export function endpointChain(kind: keyof typeof ENDPOINT_PREFIX, direction: Direction, interfaceName: string): string {

@@ -127,10 +127,10 @@ export type TierRun = readonly GroupedTier[];
 
 /**
  * Splits an endpoint's tiers into runs, so that the ruleset does not grow with the product of tiers and pods. As with
- * policies, a hash of the tier's name decides where a run ends. Only the filter layer has a chain for each pod.
+ * policies, a hash of the tier's name decides where a run ends. The raw and mangle layers have no chains for pods.
  */
 export function tierRuns(layer: Layer, tiers: readonly GroupedTier[]): TierRun[] {
-  if (layer !== "filter" || tiers.length <= MAX_INLINE_TIERS) return tiers.map((tier) => [tier]);
+  if (layer === "raw" || layer === "mangle" || tiers.length <= MAX_INLINE_TIERS) return tiers.map((tier) => [tier]);
   const runs: GroupedTier[][] = [];
   let open: GroupedTier[] | undefined;
   for (const tier of tiers) {

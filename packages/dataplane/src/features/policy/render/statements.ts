@@ -71,6 +71,7 @@ export const goto: (chain: string) => Statement = shared((chain) => ({
 
 const payloads = new Map<PayloadField, Operand>();
 const metas = new Map<MetaKey, Operand>();
+const cts = new Map<CtKey, Operand>();
 
 export function payload(field: PayloadField): Operand {
   return getOrInsert(payloads, field, () => ({ kind: "payload", field }));
@@ -80,8 +81,8 @@ export function meta(key: MetaKey): Operand {
   return getOrInsert(metas, key, () => ({ kind: "meta", key }));
 }
 
-function ct(key: CtKey): Operand {
-  return { kind: "ct", key };
+export function ct(key: CtKey): Operand {
+  return getOrInsert(cts, key, () => ({ kind: "ct", key }));
 }
 
 export function address(side: Side, family: Family): Operand {
@@ -93,19 +94,19 @@ export function port(side: Side): Operand {
   return payload(side === "src" ? "th sport" : "th dport");
 }
 
-/** Returns the operand `addr . l4proto . port`, which is the key of named port and Service sets. */
-export function addressAndPort(side: Side, family: Family): Operand {
-  return ADDRESS_AND_PORT[side][family];
+export function concat(...parts: readonly Operand[]): Operand {
+  return { kind: "concat", parts };
 }
 
-function concat(side: Side, family: Family): Operand {
-  return { kind: "concat", parts: [address(side, family), meta("l4proto"), port(side)] };
+/** Returns a hash of 16 hexadecimal digits as two fields of a set's key. See {@link hashElement}. */
+export function hashParts(hash: string): Operand[] {
+  return [hash.slice(0, 8), hash.slice(8)].map((half) => ({ kind: "constant", value: Number.parseInt(half, 16) }));
 }
 
-const ADDRESS_AND_PORT: Readonly<Record<Side, Readonly<Record<Family, Operand>>>> = {
-  src: { 4: concat("src", 4), 6: concat("src", 6) },
-  dst: { 4: concat("dst", 4), 6: concat("dst", 6) },
-};
+/** Returns the part of a set element that {@link hashParts} finds. */
+export function hashElement(hash: string): string {
+  return `0x${hash.slice(0, 8)} . 0x${hash.slice(8)}`;
+}
 
 export function addressKey(family: Family): KeyField {
   return family === 4 ? "ipv4_addr" : "ipv6_addr";
@@ -153,12 +154,17 @@ export function notInNet(left: Operand, cidr: string): Statement {
 /** Matches the layer 4 protocol. The argument is in the form that `protocolLiteral()` returns. */
 export const isProtocol: (protocol: Literal) => Statement = permanent((protocol) => equals(meta("l4proto"), protocol));
 
-const isSourcePort = shared((number: number) => equals(port("src"), number));
-const isDestinationPort = shared((number: number) => equals(port("dst"), number));
+/** Like {@link setMatches}, for single values. */
+const valueMatches = new WeakMap<Operand, (value: number) => Statement>();
+
+/** Like {@link equals}, for a number that many rules compare with. */
+export function hasValue(left: Operand, value: number): Statement {
+  return getOrInsert(valueMatches, left, () => shared((number: number) => equals(left, number)))(value);
+}
 
 /** Matches a single source or destination port. */
 export function isPort(side: Side, number: number): Statement {
-  return side === "src" ? isSourcePort(number) : isDestinationPort(number);
+  return hasValue(port(side), number);
 }
 
 /** Matches ICMPv6 packets of any listed type. */

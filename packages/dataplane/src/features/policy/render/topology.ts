@@ -32,6 +32,17 @@ export interface Topology {
   readonly dscp: { readonly 4: boolean; readonly 6: boolean };
   /** Whether any IP pool has outgoing NAT enabled, by IP family. */
   readonly masquerade: { readonly 4: boolean; readonly 6: boolean };
+  /** How open connections are judged again, or `undefined` if they are not. */
+  readonly recheck: RecheckMode | undefined;
+}
+
+export interface RecheckMode {
+  /** Conntrack may have recorded a connection in reverse, so the `mirror` layer is needed. */
+  readonly isMirrored: boolean;
+  /** The policy may be older than the connections, so only those that are already denied are judged. */
+  readonly isOutdated: boolean;
+  /** The interfaces that lead to other hosts have different host policies. */
+  readonly isMultihomed: boolean;
 }
 
 export const EMPTY_TOPOLOGY: Topology = {
@@ -50,6 +61,7 @@ export const EMPTY_TOPOLOGY: Topology = {
   tunnelAddress: { 4: false, 6: false },
   dscp: { 4: false, 6: false },
   masquerade: { 4: false, 6: false },
+  recheck: undefined,
 };
 
 /** Names of the chains that belong to no single endpoint or policy, without the layer prefix. */

@@ -1,4 +1,5 @@
 import type { Family } from "@bulrush/ip";
+import type { Direction } from "@bulrush/model";
 import type { RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneRule, PortRange, RouteUpdate } from "@bulrush/proto";
 import { hasFib } from "../../../config/kernel-features.ts";
@@ -72,6 +73,22 @@ export function vxlanInput(config: DataplaneConfig, family: Family, sets: SetLoo
 export function vxlanOutput(config: DataplaneConfig, family: Family, sets: SetLookup): RuleState[] {
   const to = { ...vxlanMatch(config), dst_ip_set_ids: [HOST_SETS.vxlan] };
   return allowTunnel(to, `IPv${family} VXLAN packets to allowed hosts`, config, family, sets);
+}
+
+/** Returns the criteria of the tunnel packets, in one direction, that the rules of this file exempt from host policy. */
+export function exemptTunnels(
+  direction: Direction,
+  config: DataplaneConfig,
+  topology: Topology,
+  family: Family,
+): Partial<DataplaneRule>[] {
+  const peers = direction === "ingress" ? "src_ip_set_ids" : "dst_ip_set_ids";
+  const port = config.wireguardPort[family];
+  return [
+    ...(topology.ipip && family === 4 ? [{ protocol: IPIP, [peers]: [HOST_SETS.all] }] : []),
+    ...(topology.vxlan[family] ? [{ ...vxlanMatch(config), [peers]: [HOST_SETS.vxlan] }] : []),
+    ...(config.wireguard[family] ? [{ protocol: UDP, dst_ports: [{ first: port, last: port }] }] : []),
+  ];
 }
 
 function vxlanMatch({ VXLANPort }: DataplaneConfig): Partial<DataplaneRule> {

@@ -1,6 +1,6 @@
 import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
-import { chain, type Layer, layered, rule } from "./layer.ts";
+import { chain, isRecheckLayer, type Layer, layered, rule } from "./layer.ts";
 import { ACCEPT, COUNTER, DROP, goto, isProtocol, marked, RETURN, setMark, unmarked, verdict } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
 
@@ -23,9 +23,11 @@ export function allow(layer: Layer, config: DataplaneConfig): Statement[] {
  *
  * Endpoint and policy chains cannot contain a reject statement, because the postrouting hook also uses them. With the
  * REJECT action, they return with the drop mark instead, and the accept mark makes the chains between them return too.
- * Every jump to an endpoint chain must therefore be followed by {@link rejectMarked} or {@link dropMarked}.
+ * Every jump to an endpoint chain must therefore be followed by {@link rejectMarked} or {@link dropMarked}. The recheck's
+ * layers always return that way.
  */
 export function deny(layer: Layer, config: DataplaneConfig): Statement[] {
+  if (isRecheckLayer(layer)) return [setMark(config.marks.accept + config.marks.drop), verdict(RETURN)];
   if (layer !== "filter" || config.NftablesFilterDenyAction === "DROP") return [COUNTER, verdict(DROP)];
   return [COUNTER, setMark(config.marks.accept + config.marks.drop), verdict(RETURN)];
 }

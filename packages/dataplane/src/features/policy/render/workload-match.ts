@@ -58,12 +58,15 @@ export function isForeign(side: PacketSide): Statement {
  *
  * An interface moves from case 2 to case 3 in one transaction. In this order, a packet that is in flight at that moment
  * meets at least one of them.
+ *
+ * @param podAddress The operand for the address on that side, if not the one in the packet's header.
  */
 export function workloadMatches(
   side: PacketSide,
   { InterfacePrefix }: DataplaneConfig,
   { discoveredPods, podBridges }: Pick<Topology, "discoveredPods" | "podBridges">,
   family: Family,
+  podAddress: Operand = addressOn(side, family),
 ): Statement[][] {
   const name = interfaceOn(side);
   const byPrefix = InterfacePrefix.map((prefix) => [match(name, "==", { kind: "prefix", prefix })]);
@@ -71,13 +74,9 @@ export function workloadMatches(
   const byAddress = [
     ...InterfacePrefix.map((prefix) => match(name, "!=", { kind: "prefix", prefix })),
     notInSet(name, POD_SETS.classified),
-    inSet(addressOn(side, family), POD_SETS.cidrs),
+    inSet(podAddress, POD_SETS.cidrs),
   ];
-  const bySubnet = [
-    isPodBridge(side),
-    notInSet(name, POD_SETS.classified),
-    inSet(addressOn(side, family), POD_SETS.subnets),
-  ];
+  const bySubnet = [isPodBridge(side), notInSet(name, POD_SETS.classified), inSet(podAddress, POD_SETS.subnets)];
   return [...byPrefix, byAddress, [inSet(name, POD_SETS.interfaces)], ...(podBridges ? [bySubnet] : [])];
 }
 

@@ -1,9 +1,10 @@
-import { createHash } from "node:crypto";
 import type { Family } from "@bulrush/ip";
 import type { Operand, Statement } from "@bulrush/nftables";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { DesiredTable } from "../../../../kernel/nftables/desired-table.ts";
-import { address, addressKey, destinationNotTranslated, match } from "../statements.ts";
+import { shortHash } from "../names.ts";
+import type { PacketFields } from "../packet-fields.ts";
+import { addressKey, concat, destinationNotTranslated, hashParts, match } from "../statements.ts";
 
 /**
  * The set of the addresses that pods have resolved. Its elements are `list ID . pod . address before DNAT . address
@@ -21,43 +22,31 @@ export function defineDomainSet(table: DesiredTable, family: Family): void {
 
 /** Identifies a list of patterns by 16 hexadecimal digits, which is too many for a tenant to match another's list. */
 export function listId(patterns: readonly string[]): string {
-  return createHash("sha256").update(patterns.join()).digest("hex").slice(0, 16);
+  return shortHash(patterns.join());
 }
 
 /** Matches if the packet's source has resolved a name that matches one of the patterns to the packet's destination. */
-export function matchDomainNames(patterns: readonly string[], family: Family): Statement {
-  return lookUp(patterns, family, "==", address("dst", family));
+export function matchDomainNames(patterns: readonly string[], fields: PacketFields): Statement {
+  return lookUp(patterns, fields, "==", fields.address.dst);
 }
 
 /**
  * Returns the alternatives under which the port before DNAT may stand for the real one: there is no DNAT, or the address
  * belongs to a Service. Otherwise a tenant's `externalIPs` could translate an allowed port to any port of that address.
  */
-export function matchOwnPort(patterns: readonly string[], family: Family): Statement[][] {
-  return [[destinationNotTranslated()], [lookUp(patterns, family, "!=", originalDestination(family))]];
+export function matchOwnPort(patterns: readonly string[], fields: PacketFields): Statement[][] {
+  return [[destinationNotTranslated()], [lookUp(patterns, fields, "!=", fields.beforeDnat.address)]];
 }
 
-function originalDestination(family: Family): Operand {
-  return { kind: "ct", key: family === 4 ? "original ip daddr" : "original ip6 daddr" };
-}
-
-function lookUp(patterns: readonly string[], family: Family, op: "==" | "!=", translated: Operand): Statement {
-  const id = listId(patterns);
-  const parts = [
-    ...[id.slice(0, 8), id.slice(8)].map((half) => ({ kind: "constant", value: Number.parseInt(half, 16) }) as const),
-    address("src", family),
-    originalDestination(family),
-    translated,
-  ];
-  return match({ kind: "concat", parts }, op, { kind: "set", name: DOMAIN_SET });
+function lookUp(patterns: readonly string[], fields: PacketFields, op: "==" | "!=", translated: Operand): Statement {
+  const key = concat(...hashParts(listId(patterns)), fields.address.src, fields.beforeDnat.address, translated);
+  return match(key, op, { kind: "set", name: DOMAIN_SET });
 }
 
 /** Makes destination port matches use the port that the client asked for, and not a Service's target port. */
-export function withOriginalPort(statements: readonly Statement[]): Statement[] {
+export function withOriginalPort(statements: readonly Statement[], { beforeDnat, port }: PacketFields): Statement[] {
   return statements.map((statement) =>
-    statement.kind === "match" && statement.left.kind === "payload" && statement.left.field === "th dport"
-      ? { ...statement, left: { kind: "ct", key: "original proto-dst" } }
-      : statement,
+    statement.kind === "match" && statement.left === port.dst ? { ...statement, left: beforeDnat.port } : statement,
   );
 }
 

@@ -1,7 +1,7 @@
-import type { Family } from "@bulrush/ip";
 import type { Statement } from "@bulrush/nftables";
 import type { DataplaneRule, IcmpMatch } from "@bulrush/proto";
-import { equals, match, meta, payload } from "../statements.ts";
+import type { PacketFields } from "../packet-fields.ts";
+import { ct, equals, match, meta, payload } from "../statements.ts";
 import { ALWAYS, anyOf, type FieldMatch, NEVER } from "./net-match.ts";
 import { protocolLiteral } from "./protocol.ts";
 
@@ -16,17 +16,17 @@ const NO_FIELDS: readonly FieldMatch[] = [];
  *     native ICMP      that type                   other types
  *     other            no packet                   every packet
  */
-export function matchIcmpFields(rule: DataplaneRule, family: Family): readonly FieldMatch[] {
+export function matchIcmpFields(rule: DataplaneRule, packet: PacketFields): readonly FieldMatch[] {
   const { icmp, not_icmp: notIcmp, protocol } = rule;
   if (icmp === undefined && notIcmp === undefined) return NO_FIELDS;
-  const nativeIcmp = family === 4 ? "icmp" : "icmpv6";
+  const nativeIcmp = packet.family === 4 ? "icmp" : "icmpv6";
   const isNative = protocol === undefined ? undefined : protocolLiteral(protocol) === nativeIcmp;
   const fields: FieldMatch[] = [];
   if (icmp !== undefined)
-    fields.push(isNative === false ? NEVER : { kind: "all", statements: [compareType(icmp, "==", family)] });
+    fields.push(isNative === false ? NEVER : { kind: "all", statements: [compareType(icmp, "==", packet)] });
   if (notIcmp !== undefined) {
     const otherProtocol = match(meta("l4proto"), "!=", { kind: "value", value: nativeIcmp });
-    const otherType = compareType(notIcmp, "!=", family);
+    const otherType = compareType(notIcmp, "!=", packet);
     if (isNative === false) fields.push(ALWAYS);
     else if (isNative === true || icmp !== undefined) fields.push({ kind: "all", statements: [otherType] });
     else fields.push(anyOf([[otherProtocol], [equals(meta("l4proto"), nativeIcmp), otherType]]));
@@ -35,7 +35,16 @@ export function matchIcmpFields(rule: DataplaneRule, family: Family): readonly F
 }
 
 /** Matches an ICMP type and optional code. Both bytes form one comparison, so negation means "not (type and code)". */
-function compareType(icmp: IcmpMatch, op: "==" | "!=", family: Family): Statement {
+function compareType(icmp: IcmpMatch, op: "==" | "!=", { family, isTracked }: PacketFields): Statement {
+  if (isTracked) {
+    // Conntrack keeps both in place of the destination port.
+    const first = icmp.type * 256 + (icmp.code ?? 0);
+    const right =
+      icmp.code === undefined
+        ? ({ kind: "range", first, last: first + 255 } as const)
+        : ({ kind: "value", value: first } as const);
+    return match(ct("original proto-dst"), op, right);
+  }
   if (icmp.code === undefined)
     return match(payload(family === 4 ? "icmp type" : "icmpv6 type"), op, { kind: "value", value: icmp.type });
   return match(payload("icmp type-code"), op, { kind: "value", value: icmp.type * 256 + icmp.code });

@@ -4,6 +4,7 @@ import type { RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { MarkBits } from "../../../../config/dataplane-config.ts";
 import { rule } from "../layer.ts";
+import { packetFields, type View } from "../packet-fields.ts";
 import type { SetLookup } from "../set-shape.ts";
 import { clearMark, marked, match, setMark, unmarked } from "../statements.ts";
 import { ruleMatch } from "./rule-match.ts";
@@ -72,8 +73,10 @@ export function builtInMatch(
   family: Family,
   sets: SetLookup,
   marks: MarkBits,
+  view: View = "headers",
 ): MatchBlocks {
-  const matched = ruleMatch({ action: "allow", ip_version: "ANY", rule_id: "", ...criteria }, family, sets);
+  const fields = packetFields(view, family);
+  const matched = ruleMatch({ action: "allow", ip_version: "ANY", rule_id: "", ...criteria }, { fields, sets });
   const { groups, statements } = must(matched, "the match of a built-in rule");
   const { before, condition } = matchBlocks(groups, marks);
   return { before, condition: [...condition, ...statements] };

@@ -3,7 +3,8 @@ import { type Cidr, type Family, formatAddress, formatCidr, isHostCidr } from "@
 import type { Statement } from "@bulrush/nftables";
 import { type FamilyNets, netList } from "@bulrush/verdict/node";
 import { constantSet } from "../../../../kernel/nftables/constant-set.ts";
-import { address, addressKey, inNet, match, notInNet, type Side } from "../statements.ts";
+import type { PacketFields } from "../packet-fields.ts";
+import { addressKey, inNet, match, notInNet, type Side } from "../statements.ts";
 
 /**
  * Maximum number of CIDRs that are compared one by one. Longer lists use an nftables set, which costs the kernel more
@@ -37,32 +38,32 @@ function netsOfFamily(nets: readonly string[], family: Family): FamilyNets | und
   return list[family];
 }
 
-function lookUpNets(side: Side, op: "==" | "!=", disjoint: readonly Cidr[], family: Family): FieldMatch {
+function lookUpNets(side: Side, op: "==" | "!=", disjoint: readonly Cidr[], fields: PacketFields): FieldMatch {
   const elements = disjoint.map((net) => (isHostCidr(net) ? formatAddress(net) : formatCidr(net)));
-  const set = constantSet("cali-nets", addressKey(family), !disjoint.every(isHostCidr), elements);
-  return { kind: "all", statements: [match(address(side, family), op, set)] };
+  const set = constantSet("cali-nets", addressKey(fields.family), !disjoint.every(isHostCidr), elements);
+  return { kind: "all", statements: [match(fields.address[side], op, set)] };
 }
 
 /** Matches addresses in any of the CIDRs. A list that has only CIDRs of the other IP family matches nothing. */
-export function matchNets(side: Side, nets: readonly string[] | undefined, family: Family): FieldMatch {
+export function matchNets(side: Side, nets: readonly string[] | undefined, fields: PacketFields): FieldMatch {
   if (nets === undefined || nets.length === 0) return ALWAYS;
-  const ofFamily = netsOfFamily(nets, family);
+  const ofFamily = netsOfFamily(nets, fields.family);
   if (ofFamily === undefined) return NEVER;
   const { cidrs, isEverything } = ofFamily;
   if (isEverything) return ALWAYS;
-  if (cidrs.length > MAX_INLINE_NETS) return lookUpNets(side, "==", cidrs, family);
-  return anyOf(cidrs.map((net) => [inNet(address(side, family), formatCidr(net))]));
+  if (cidrs.length > MAX_INLINE_NETS) return lookUpNets(side, "==", cidrs, fields);
+  return anyOf(cidrs.map((net) => [inNet(fields.address[side], formatCidr(net))]));
 }
 
 /**
  * Matches addresses outside all of the CIDRs. A list that contains a /0, or only CIDRs of the other IP family, matches
  * nothing.
  */
-export function matchNoNets(side: Side, nets: readonly string[] | undefined, family: Family): FieldMatch {
+export function matchNoNets(side: Side, nets: readonly string[] | undefined, fields: PacketFields): FieldMatch {
   if (nets === undefined || nets.length === 0) return ALWAYS;
-  const ofFamily = netsOfFamily(nets, family);
+  const ofFamily = netsOfFamily(nets, fields.family);
   if (ofFamily === undefined || ofFamily.isEverything) return NEVER;
   const { cidrs } = ofFamily;
-  if (cidrs.length > MAX_INLINE_NETS) return lookUpNets(side, "!=", cidrs, family);
-  return { kind: "all", statements: cidrs.map((net) => notInNet(address(side, family), formatCidr(net))) };
+  if (cidrs.length > MAX_INLINE_NETS) return lookUpNets(side, "!=", cidrs, fields);
+  return { kind: "all", statements: cidrs.map((net) => notInNet(fields.address[side], formatCidr(net))) };
 }

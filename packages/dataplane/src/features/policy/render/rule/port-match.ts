@@ -1,10 +1,10 @@
 import { assert } from "@bulrush/base";
-import type { Family } from "@bulrush/ip";
-import type { Right, Statement } from "@bulrush/nftables";
+import type { Operand, Right, Statement } from "@bulrush/nftables";
 import type { PortRange } from "@bulrush/proto";
 import { constantSet } from "../../../../kernel/nftables/constant-set.ts";
+import type { PacketFields } from "../packet-fields.ts";
 import type { SetLookup } from "../set-shape.ts";
-import { addressAndPort, inSet, isPort, match, meta, notInSet, port, type Side } from "../statements.ts";
+import { hasValue, inSet, match, meta, notInSet, type Side } from "../statements.ts";
 import { anyOf, ALWAYS, type FieldMatch } from "./net-match.ts";
 
 /**
@@ -26,8 +26,8 @@ export function mergePorts(ports: readonly PortRange[]): PortRange[] {
 }
 
 /** Returns one nftables match statement for the whole port list, or no statements if the list is empty. */
-function comparePorts(side: Side, op: "==" | "!=", ports: readonly PortRange[] = []): Statement[] {
-  return ports.length === 0 ? [] : [match(port(side), op, portsOperand(mergePorts(ports)))];
+function comparePorts(operand: Operand, op: "==" | "!=", ports: readonly PortRange[] = []): Statement[] {
+  return ports.length === 0 ? [] : [match(operand, op, portsOperand(mergePorts(ports)))];
 }
 
 function portsOperand(ranges: readonly PortRange[]): Right {
@@ -54,16 +54,16 @@ export function matchPorts(
   side: Side,
   ports: readonly PortRange[] | undefined,
   namedSetIds: readonly string[] | undefined,
-  family: Family,
+  fields: PacketFields,
   sets: SetLookup,
 ): FieldMatch {
   if (ports === undefined && namedSetIds === undefined) return ALWAYS;
   const [only] = ports ?? [];
   if (ports?.length === 1 && only !== undefined && only.first === only.last && (namedSetIds?.length ?? 0) === 0)
-    return { kind: "all", statements: [isPort(side, only.first)] };
-  const alternatives = comparePorts(side, "==", ports).map((statement) => [statement]);
+    return { kind: "all", statements: [hasValue(fields.port[side], only.first)] };
+  const alternatives = comparePorts(fields.port[side], "==", ports).map((statement) => [statement]);
   for (const id of namedSetIds ?? [])
-    for (const name of sets(id).names) alternatives.push([inSet(addressAndPort(side, family), name)]);
+    for (const name of sets(id).names) alternatives.push([inSet(fields.addressAndPort[side], name)]);
   return alternatives.length === 0 ? ALWAYS : anyOf(alternatives);
 }
 
@@ -72,13 +72,13 @@ export function matchNoPorts(
   side: Side,
   ports: readonly PortRange[] | undefined,
   namedSetIds: readonly string[] | undefined,
-  family: Family,
+  fields: PacketFields,
   sets: SetLookup,
 ): Statement[] {
   if (ports === undefined && namedSetIds === undefined) return [];
   return [
-    ...comparePorts(side, "!=", ports),
-    ...(namedSetIds ?? []).flatMap((id) => sets(id).names.map((name) => notInSet(addressAndPort(side, family), name))),
+    ...comparePorts(fields.port[side], "!=", ports),
+    ...(namedSetIds ?? []).flatMap((id) => sets(id).names.map((name) => notInSet(fields.addressAndPort[side], name))),
   ];
 }
 

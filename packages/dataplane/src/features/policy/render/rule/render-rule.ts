@@ -1,13 +1,14 @@
 import { pushAll, unreachable } from "@bulrush/base";
-import type { Family } from "@bulrush/ip";
 import type { Direction } from "@bulrush/model";
 import type { RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../../config/dataplane-config.ts";
 import { decide } from "../decision-chains.ts";
 import { flowLogRules } from "../flow-log-rule.ts";
-import type { Layer } from "../layer.ts";
+import { isRecheckLayer, type Layer } from "../layer.ts";
 import { shortPolicyId } from "../names.ts";
+import type { PacketFields } from "../packet-fields.ts";
+import { leniency } from "../recheck/leniency.ts";
 import type { SetLookup } from "../set-shape.ts";
 import { COUNTER } from "../statements.ts";
 import { deny } from "../verdicts.ts";
@@ -17,11 +18,11 @@ import { logPrefix, type RuleOwner } from "./log-prefix.ts";
 import { matchBlocks } from "./match-blocks.ts";
 import { ruleMatch } from "./rule-match.ts";
 
-/** The chain, IP family and configuration for which a policy rule is rendered. */
+/** The chain, packet fields and configuration for which a policy rule is rendered. */
 export interface RuleRenderContext {
   readonly layer: Layer;
   readonly direction: Direction;
-  readonly family: Family;
+  readonly fields: PacketFields;
   readonly config: DataplaneConfig;
   readonly sets: SetLookup;
   readonly owner: RuleOwner;
@@ -30,22 +31,31 @@ export interface RuleRenderContext {
 /**
  * Appends the nftables rules for one policy or profile rule to `out`. Allow and Pass set a mark for the endpoint chain,
  * Deny drops or rejects, and Log continues. Appends nothing if the rule cannot match in this IP family.
+ *
+ * The recheck's layers repeat a verdict, so they neither count nor log.
  */
 function renderRule(rule: DataplaneRule, index: number, context: RuleRenderContext, out: RuleState[]): void {
-  const matched = ruleMatch(rule, context.family, context.sets);
+  const { config, fields, sets } = context;
+  const { action } = rule;
+  const isRecheck = isRecheckLayer(context.layer);
+  if (isRecheck && action === "log") return;
+  // A wider Deny or Pass rule could deny a connection whose first packet is allowed.
+  const isLenient = isRecheck && action === "allow";
+  const matched = ruleMatch(rule, { fields, sets, leniency: isLenient ? leniency(fields, config.marks) : undefined });
   if (matched === undefined) return;
-  const { before, condition } = matchBlocks(matched.groups, context.config.marks);
+  const { before, condition } = matchBlocks(matched.groups, config.marks);
   const matches = condition.length === 0 ? matched.statements : [...condition, ...matched.statements];
   for (const blockRule of before) out.push(blockRule);
-  const { action } = rule;
-  if (action === "deny" || action === "log") pushAll(out, renderFlowLog(action, index, matches, context));
+  if (!isRecheck && (action === "deny" || action === "log"))
+    pushAll(out, renderFlowLog(action, index, matches, context));
   const actions = actionStatements(rule, context);
   if (rule.dst_domains !== undefined && action === "allow") {
     // The mark identifies the connections that keep an address open, also to the connection recheck.
-    const bit = context.config.marks.resolved;
+    const bit = config.marks.resolved;
     actions.unshift({ kind: "set-mark", of: "ct", mask: bit, value: bit });
   }
-  out.push({ statements: matches.concat(actions), comment: ruleComment(index, rule) });
+  const statements = matches.concat(actions);
+  out.push(isRecheck ? { statements } : { statements, comment: ruleComment(index, rule) });
 }
 
 /** Renders the flow log rule for a Deny or Log rule, if flow logs are enabled. */
@@ -78,11 +88,12 @@ export function renderRules(rules: readonly DataplaneRule[], context: RuleRender
 }
 
 function actionStatements(rule: DataplaneRule, { config, layer, owner }: RuleRenderContext): Statement[] {
+  const count = isRecheckLayer(layer) ? [] : [COUNTER];
   switch (rule.action) {
     case "allow":
-      return [COUNTER, decide(layer, "accepted")];
+      return [...count, decide(layer, "accepted")];
     case "pass":
-      return [COUNTER, decide(layer, "passed")];
+      return [...count, decide(layer, "passed")];
     case "deny":
       return deny(layer, config);
     case "log":

@@ -1,15 +1,16 @@
 import { type Exhaustive, isNonEmpty } from "@bulrush/base";
-import type { Family } from "@bulrush/ip";
 import type { Operand, Statement } from "@bulrush/nftables";
 import type { DataplaneRule, DisplayFields, OnEachSide } from "@bulrush/proto";
+import type { PacketFields } from "../packet-fields.ts";
 import type { SetLookup } from "../set-shape.ts";
-import { address, addressAndPort, isProtocol, match, meta, type Side } from "../statements.ts";
+import { isProtocol, match, meta, type Side } from "../statements.ts";
 import { matchDomainNames, matchOwnPort, withOriginalPort } from "./domain-match.ts";
 import { matchIcmpFields } from "./icmp-match.ts";
-import { type FieldMatch, matchNets, matchNoNets } from "./net-match.ts";
+import { anyOf, type FieldMatch, matchNets, matchNoNets } from "./net-match.ts";
+import { withPortProtocols } from "./port-context.ts";
 import { matchPortProtocols, matchNoPorts, matchPorts } from "./port-match.ts";
 import { protocolLiteral } from "./protocol.ts";
-import { matchNoSets, matchSet } from "./set-match.ts";
+import { matchNoSets, setAlternatives } from "./set-match.ts";
 
 /**
  * A policy rule's conditions for one IP family. A packet must match all nftables `statements`, and at least one
@@ -40,21 +41,50 @@ interface Draft extends RuleMatch {
  */
 const MAX_STATEMENTS = 24;
 
+/** What a rule also allows of the connections that are already open. Each function returns alternatives. */
+export interface Leniency {
+  /** Further members of an IP set. */
+  readonly forSet: (id: string, operand: Operand) => Statement[][];
+  /** Further addresses of a list of domain names. */
+  readonly forNames: (patterns: readonly string[]) => Statement[][];
+}
+
+/** What the matches of a rule are rendered from. */
+export interface MatchContext {
+  readonly fields: PacketFields;
+  readonly sets: SetLookup;
+  readonly leniency?: Leniency | undefined;
+}
+
 /**
  * Converts a policy rule's criteria to nftables matches. Returns `undefined` if no packet of the IP family can match.
  * A rule with both domain names and destination IP sets must first be split with `splitByDestination`.
  */
-export function ruleMatch(rule: RenderedRule, family: Family, sets: SetLookup): RuleMatch | undefined {
-  if (rule.ip_version !== "ANY" && rule.ip_version !== family) return undefined;
+export function ruleMatch(rule: RenderedRule, context: MatchContext): RuleMatch | undefined {
+  const { fields, sets } = context;
+  if (rule.ip_version !== "ANY" && rule.ip_version !== fields.family) return undefined;
   const draft: Draft = { statements: [], groups: [] };
-  addProtocol(rule, family, draft.statements);
-  if (!addFields(draft, rule, family, sets) || !addExclusions(draft, rule, family, sets)) return undefined;
-  if (rule.dst_domains !== undefined) draft.statements.push(matchDomainNames(rule.dst_domains, family));
-  splitLong(draft);
-  if (rule.dst_domains === undefined) return draft;
-  const groups = draft.groups.map((alternatives) => alternatives.map(withOriginalPort));
-  if (isNonEmpty(rule.dst_ports) || isNonEmpty(rule.not_dst_ports)) groups.push(matchOwnPort(rule.dst_domains, family));
-  return { statements: withOriginalPort(draft.statements), groups };
+  addProtocol(rule, fields, draft.statements);
+  if (!addFields(draft, rule, context) || !addExclusions(draft, rule, fields, sets)) return undefined;
+  const named = rule.dst_domains === undefined ? draft : withDomainNames(draft, rule, rule.dst_domains, context);
+  const matched = fields.isTracked ? withPortProtocols(named, rule) : named;
+  splitLong(matched);
+  return matched;
+}
+
+function withDomainNames(
+  { groups, statements }: Draft,
+  rule: DataplaneRule,
+  patterns: readonly string[],
+  { fields, leniency }: MatchContext,
+): Draft {
+  const draft: Draft = {
+    statements: withOriginalPort(statements, fields),
+    groups: groups.map((alternatives) => alternatives.map((each) => withOriginalPort(each, fields))),
+  };
+  add(draft, anyOf([[matchDomainNames(patterns, fields)], ...(leniency?.forNames(patterns) ?? [])]));
+  if (isNonEmpty(rule.dst_ports) || isNonEmpty(rule.not_dst_ports)) draft.groups.push(matchOwnPort(patterns, fields));
+  return draft;
 }
 
 /**
@@ -66,29 +96,30 @@ function splitLong({ groups, statements }: Draft): void {
 }
 
 /** Adds a rule's positive match criteria. Returns false if a criterion can never match. */
-function addFields(draft: Draft, rule: DataplaneRule, family: Family, sets: SetLookup): boolean {
+function addFields(draft: Draft, rule: DataplaneRule, context: MatchContext): boolean {
+  const { fields, sets } = context;
   return (
-    add(draft, matchNets("src", rule.src_net, family)) &&
-    addSets(draft, address("src", family), rule.src_ip_set_ids, sets) &&
-    add(draft, matchPorts("src", rule.src_ports, rule.src_named_port_ip_set_ids, family, sets)) &&
-    add(draft, matchNets("dst", rule.dst_net, family)) &&
-    addSets(draft, address("dst", family), rule.dst_ip_set_ids, sets) &&
-    addSets(draft, addressAndPort("dst", family), rule.dst_ip_port_set_ids, sets) &&
-    add(draft, matchPorts("dst", rule.dst_ports, rule.dst_named_port_ip_set_ids, family, sets)) &&
-    matchIcmpFields(rule, family).every((field) => add(draft, field))
+    add(draft, matchNets("src", rule.src_net, fields)) &&
+    addSets(draft, fields.address.src, rule.src_ip_set_ids, context) &&
+    add(draft, matchPorts("src", rule.src_ports, rule.src_named_port_ip_set_ids, fields, sets)) &&
+    add(draft, matchNets("dst", rule.dst_net, fields)) &&
+    addSets(draft, fields.address.dst, rule.dst_ip_set_ids, context) &&
+    addSets(draft, fields.addressAndPort.dst, rule.dst_ip_port_set_ids, context) &&
+    add(draft, matchPorts("dst", rule.dst_ports, rule.dst_named_port_ip_set_ids, fields, sets)) &&
+    matchIcmpFields(rule, fields).every((field) => add(draft, field))
   );
 }
 
-function addExclusions(draft: Draft, rule: DataplaneRule, family: Family, sets: SetLookup): boolean {
+function addExclusions(draft: Draft, rule: DataplaneRule, fields: PacketFields, sets: SetLookup): boolean {
   for (const side of SIDES) {
     const isSource = side === "src";
-    if (!add(draft, matchNoNets(side, isSource ? rule.not_src_net : rule.not_dst_net, family))) return false;
+    if (!add(draft, matchNoNets(side, isSource ? rule.not_src_net : rule.not_dst_net, fields))) return false;
     const ids = isSource ? rule.not_src_ip_set_ids : rule.not_dst_ip_set_ids;
-    if (ids !== undefined) add(draft, { kind: "all", statements: matchNoSets(address(side, family), ids, sets) });
+    if (ids !== undefined) add(draft, { kind: "all", statements: matchNoSets(fields.address[side], ids, sets) });
     const ports = isSource ? rule.not_src_ports : rule.not_dst_ports;
     const named = isSource ? rule.not_src_named_port_ip_set_ids : rule.not_dst_named_port_ip_set_ids;
     if (ports !== undefined || named !== undefined)
-      add(draft, { kind: "all", statements: matchNoPorts(side, ports, named, family, sets) });
+      add(draft, { kind: "all", statements: matchNoPorts(side, ports, named, fields, sets) });
   }
   return true;
 }
@@ -106,9 +137,18 @@ function add({ groups, statements }: Draft, field: FieldMatch): boolean {
  * Requires a packet field to be in every listed IP set. An IP set may consist of several nftables sets, any one of
  * which can match.
  */
-function addSets(draft: Draft, operand: Operand, ids: readonly string[] | undefined, sets: SetLookup): boolean {
+function addSets(
+  draft: Draft,
+  operand: Operand,
+  ids: readonly string[] | undefined,
+  { fields, leniency, sets }: MatchContext,
+): boolean {
   if (ids === undefined) return true;
-  for (const id of ids) if (!add(draft, matchSet(operand, sets(id)))) return false;
+  for (const id of ids) {
+    const alternatives = setAlternatives(operand, sets(id), fields);
+    if (leniency !== undefined) alternatives.push(...leniency.forSet(id, operand));
+    if (!add(draft, anyOf(alternatives))) return false;
+  }
   return true;
 }
 
@@ -116,9 +156,9 @@ function addSets(draft: Draft, operand: Operand, ids: readonly string[] | undefi
  * Adds a rule's protocol matches. A rule with ports or an ICMP type but no protocol is restricted to protocols that
  * have those fields. Otherwise it would compare unrelated header bytes.
  */
-function addProtocol(rule: DataplaneRule, family: Family, statements: Statement[]): void {
+function addProtocol(rule: DataplaneRule, fields: PacketFields, statements: Statement[]): void {
   if (rule.protocol !== undefined) statements.push(isProtocol(protocolLiteral(rule.protocol)));
-  else if (rule.icmp !== undefined) statements.push(isProtocol(family === 4 ? "icmp" : "icmpv6"));
+  else if (rule.icmp !== undefined) statements.push(isProtocol(fields.family === 4 ? "icmp" : "icmpv6"));
   else if (
     isNonEmpty(rule.src_ports) ||
     isNonEmpty(rule.dst_ports) ||

@@ -34,7 +34,7 @@ export interface FlowInputs extends PathInputs, Pick<NodeFacts, "ruleLists"> {
 }
 
 /** A verdict that differs between the possibilities that the kernel leaves open. */
-export interface Uncertain {
+interface Uncertain {
   readonly verdict: "uncertain";
   /** The conditions on which the verdict depends. */
   readonly uncertainty: string;
@@ -52,7 +52,7 @@ interface KnownPods {
   readonly to?: StateWorkload | undefined;
 }
 
-export const NO_INTERFACE: Uncertain = { verdict: "uncertain", uncertainty: "no interface leads to one of its ends" };
+const NO_INTERFACE: Uncertain = { verdict: "uncertain", uncertainty: "no interface leads to one of its ends" };
 const UNFILTERED: FlowVerdict = { verdict: "allow", decisions: [] };
 
 /**
