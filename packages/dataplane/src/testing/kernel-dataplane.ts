@@ -3,7 +3,7 @@ import { systemClock } from "@bulrush/base";
 import type { ToDataplane } from "@bulrush/proto";
 import { testRandom } from "@bulrush/testkit";
 import { FlowBatchReader, type ObservedFlow } from "../api/flow-record.ts";
-import type { DataplaneHandle } from "../api/handle.ts";
+import type { DataplaneHandle, DataplaneInputs } from "../api/handle.ts";
 import { openHostKernel } from "../kernel/host-kernel.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import { BASE_CHAIN_NAMES, isOwnTable } from "../kernel/nftables/tables.ts";
@@ -20,10 +20,13 @@ export interface KernelDataplane {
   readonly flows: ObservedFlow[];
   /** Messages of the warnings logged so far. */
   readonly warnings: string[];
+  /** Messages of all log entries so far. */
+  readonly logs: string[];
   /** Returns the latest dataplane status. */
   readonly status: () => DataplaneStatus | undefined;
   /** Sends messages and waits until their rules and sets are in the kernel. Rejects after a fatal dataplane error. */
   readonly send: (...messages: readonly ToDataplane[]) => Promise<void>;
+  readonly setInputs: (inputs: Partial<DataplaneInputs>) => void;
   readonly stop: () => Promise<void>;
 }
 
@@ -49,6 +52,7 @@ export function startKernelDataplane(
   const flows: ObservedFlow[] = [];
   const batches = new FlowBatchReader((flow) => flow);
   const warnings: string[] = [];
+  const logs: string[] = [];
   let status: DataplaneStatus | undefined;
   let sequence = 0;
   const waiters = new Map<number, () => void>();
@@ -66,7 +70,10 @@ export function startKernelDataplane(
         status = next;
       },
       onFlows: (batch) => batches.read(batch, (flow, counts) => flows.push({ ...flow, ...counts })),
-      onLog: (level, message) => void (level === "warn" && warnings.push(message)),
+      onLog: (level, message) => {
+        logs.push(message);
+        if (level === "warn") warnings.push(message);
+      },
       onFatal: (error) => {
         fatal.reject(error);
         // Throw the fatal dataplane error, so that the test file fails even if no send() is pending.
@@ -78,7 +85,9 @@ export function startKernelDataplane(
     kernel,
     flows,
     warnings,
+    logs,
     status: () => status,
+    setInputs: (inputs) => dataplane.setInputs?.(inputs),
     async send(...messages) {
       const target = ++sequence;
       const applied = new Promise<void>((resolve) => waiters.set(target, resolve));

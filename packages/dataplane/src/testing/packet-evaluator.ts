@@ -218,8 +218,8 @@ export class PacketEvaluator {
         return {
           mark,
           iif: undefined,
- oif: undefined,
- length: undefined,
+          oif: undefined,
+          length: undefined,
           iifname: packet.inInterface,
           oifname: packet.outInterface,
           l4proto: protocolLiteral({ number: packet.protocol }),

@@ -21,10 +21,7 @@ export function setKeyShape(set: SetShape): KeyShape {
 }
 
 /** Converts set elements from text to kernel form. Throws NFT_INVALID for the first invalid element. */
-export function encodeSetElements(
-  set: SetShape,
-  texts: readonly string[],
-): KernelElement[] {
+export function encodeSetElements(set: SetShape, texts: readonly string[]): KernelElement[] {
   const shape = setKeyShape(set);
   const elements: KernelElement[] = [];
   for (const text of texts) {

@@ -147,12 +147,7 @@ export class OperationWriter {
     });
   }
 
-  #writeSetElements(
-    type: number,
-    table: TableRef,
-    set: SetShape,
-    texts: readonly string[],
-  ): void {
+  #writeSetElements(type: number, table: TableRef, set: SetShape, texts: readonly string[]): void {
     const words = ipv4Words(set, texts);
     if (words === undefined) {
       for (let next = 0; next < texts.length; next += ENCODE_BATCH) {

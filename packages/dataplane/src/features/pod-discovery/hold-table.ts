@@ -18,6 +18,7 @@ import type { QueueStatement } from "../../config/kernel-features.ts";
 import { BRIDGED_ICMPV6 } from "../policy/render/bridge-chains.ts";
 import { rule } from "../policy/render/layer.ts";
 import { dropAs } from "../policy/render/named-drop.ts";
+import { CLOSES } from "../policy/render/recheck/tcp.ts";
 import {
   ACCEPT,
   address,
@@ -148,6 +149,8 @@ function arrivalRules(prefixes: readonly string[], queue: QueueStatement): RuleS
     rule(equals(address("src", 4), "0.0.0.0"), ALLOW),
     rule(inNet(address("src", 6), "fe80::/10"), ALLOW),
     NEIGHBOR_DISCOVERY,
+    // A pod whose endpoint is deleted would be gone before the queue released its close.
+    rule(...CLOSES, ALLOW),
     ...fromPod.map((source) => rule(source, queue)),
   ];
 }
