@@ -71,6 +71,7 @@ export function podUpdate(name: Pod, fields: Partial<DataplaneWorkloadEndpoint> 
 export class FlowLab extends CniLab {
   readonly flows: Flows = new Flows();
   #barrier: Flow | undefined;
+  #sourcePort = 32_000;
 
   constructor() {
     super();
@@ -112,6 +113,11 @@ export class FlowLab extends CniLab {
 
   startDataplane(settings: Readonly<Record<string, string>> = {}): KernelDataplane {
     return startKernelDataplane({ ...SETTINGS, ...settings });
+  }
+
+  /** Returns a flow of each IP family, from unused source ports. */
+  plans(protocol: FlowPlan["protocol"], from: string, to: Target, port: number = PORTS.web): FlowPlan[] {
+    return ADDRESSES[to].map((address) => ({ protocol, from, sourcePort: this.#sourcePort++, address, port }));
   }
 
   /** Opens flows that policy allows, and waits until each has carried a message in both directions. */

@@ -47,6 +47,10 @@ export class Flow {
     return this.server.write !== undefined;
   }
 
+  get isDelivered(): boolean {
+    return ENDS.every((from) => this.delivered(from) === this[from].sent);
+  }
+
   send(from: End): void {
     this[from].sent++;
     this[from].write?.(this.message);

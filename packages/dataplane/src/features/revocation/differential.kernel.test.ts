@@ -194,10 +194,7 @@ kernelTests(import.meta.filename, () => {
         }
         await dataplane.send(...open);
         assert.equal((await assertVerdicts(flows, senders)).size, 0);
-        for (const flow of stalled)
-          await waitFor(`${flow} delivers what it has held`, () =>
-            senders.every((from) => flow.delivered(from) === flow[from].sent),
-          );
+        for (const flow of stalled) await waitFor(`${flow} delivers what it has held`, () => flow.isDelivered);
         assert.deepEqual(dataplane.warnings, []);
       });
     }

@@ -1,0 +1,172 @@
+/** How a denied connection ends, with real sockets. differential.kernel.test.ts covers which connections are denied. */
+import assert from "node:assert/strict";
+import { after, afterEach, before, beforeEach, describe, it } from "node:test";
+import { kernelTests, waitFor } from "@bulrush/testkit";
+import { SKIP_WITHOUT_CNI } from "../../testing/cni-lab.ts";
+import { type End, ENDS, type Flow } from "../../testing/flow.ts";
+import { CLUSTER, FlowLab, PODS, podUpdate, PORTS } from "../../testing/flow-lab.ts";
+import type { KernelDataplane } from "../../testing/kernel-dataplane.ts";
+import { IN_SYNC, workloadRemove } from "../../testing/messages.ts";
+import { STATE } from "../policy/render/recheck/sets.ts";
+
+const OPEN = PODS.map((name) => podUpdate(name));
+/** The servers b and d deny everything. */
+const CLOSED = (["b", "d"] as const).map((name) => podUpdate(name, { profile_ids: [] }));
+const PATHS = [
+  ["a", "b"],
+  ["c", "d"],
+  ["far", "d"],
+  ["a", "toB", PORTS.service],
+  ["c", "toD", PORTS.service],
+  ["ext", "host", PORTS.node],
+] as const;
+
+kernelTests(import.meta.filename, () => {
+  describe("a denied connection", { skip: SKIP_WITHOUT_CNI }, () => {
+    let lab: FlowLab;
+    let dataplane: KernelDataplane;
+    const hasLease = () =>
+      ["ip", "ip6"].map((ip) => lab.run(`nft list set ${ip} calico ${STATE.lease.name}`).includes("expires"));
+    const endGrace = () => lab.nft(["ip", "ip6"].map((ip) => `flush set ${ip} calico ${STATE.held.name}`).join("\n"));
+    const openAll = (protocol: "tcp" | "udp") =>
+      lab.open(PATHS.flatMap(([from, to, port]) => lab.plans(protocol, from, to, port)));
+    const sendAll = async (flows: readonly Flow[], senders: readonly End[]) => {
+      for (const flow of flows) for (const from of senders) flow.send(from);
+      await lab.drain();
+    };
+    const assertResumes = async (flows: readonly Flow[]) => {
+      await dataplane.send(...OPEN);
+      for (const flow of flows) await waitFor(`${flow} delivers what it has held`, () => flow.isDelivered);
+      assert.deepEqual(flows.filter(({ client, server }) => client.closedBy ?? server.closedBy).map(String), []);
+    };
+
+    before(async () => {
+      lab = new FlowLab();
+      await lab.listen();
+      dataplane = lab.startDataplane();
+      await dataplane.send(...CLUSTER, ...OPEN, IN_SYNC);
+    });
+    beforeEach(() => dataplane.send(...OPEN));
+    afterEach(() => lab.reset());
+    after(async () => {
+      await dataplane.stop();
+      lab.close();
+    });
+
+    it("is logged, and resumes without loss within its grace period", async () => {
+      await waitFor("the rules may reset", () => hasLease().every(Boolean));
+      const flows = await openAll("tcp");
+      await dataplane.send(...CLOSED);
+      await sendAll(flows, ENDS);
+      await waitFor("the log line", () =>
+        dataplane.logs.includes("Terminated connections that policy no longer allows"),
+      );
+      assert.deepEqual(
+        flows.filter((flow) => flow.delivered("client") > 0 || flow.delivered("server") > 1),
+        [],
+      );
+      await assertResumes(flows);
+    });
+
+    for (const senders of [["client"], ["server"], ENDS] as const)
+      it(`gives the client a reset after its grace period, with data from the ${senders.join(" and ")}`, async () => {
+        const flows = await openAll("tcp");
+        await dataplane.send(...CLOSED);
+        await sendAll(flows, senders);
+        endGrace();
+        for (const flow of flows) await waitFor(`${flow} is reset`, () => flow.client.closedBy === "reset");
+        assert.deepEqual(
+          flows.filter((flow) => flow.delivered("client") > 0 || flow.delivered("server") > 1),
+          [],
+        );
+      });
+
+    it("gives the server a reset when it sends after the client's", async () => {
+      const flows = await openAll("tcp");
+      await dataplane.send(...CLOSED);
+      await sendAll(flows, ["client"]);
+      endGrace();
+      for (const flow of flows) await waitFor(`${flow} is reset`, () => flow.client.closedBy === "reset");
+      await sendAll(flows, ["server"]);
+      for (const flow of flows) await waitFor(`the server of ${flow} is reset`, () => flow.server.closedBy === "reset");
+    });
+
+    for (const [from, to] of [ENDS, ENDS.toReversed()] as [End, End][]) {
+      it(`delivers the ${from}'s close at once`, async () => {
+        const [closed, aborted] = [await openAll("tcp"), await openAll("tcp")];
+        await dataplane.send(...CLOSED);
+        for (const flow of closed) flow[from].socket?.end();
+        for (const flow of aborted) flow[from].socket?.resetAndDestroy();
+        for (const flow of closed) await waitFor(`the FIN of ${flow}`, () => flow[to].closedBy === "fin");
+        for (const flow of aborted) await waitFor(`the reset of ${flow}`, () => flow[to].closedBy === "reset");
+      });
+
+      it(`gives the ${to} a reset if the ${from}'s close is behind dropped data`, async () => {
+        const flows = await openAll("tcp");
+        await dataplane.send(...CLOSED);
+        await sendAll(flows, [from]);
+        for (const flow of flows) flow[from].socket?.end();
+        await lab.drain();
+        endGrace();
+        for (const flow of flows) await waitFor(`${flow} is reset`, () => flow[to].closedBy === "reset");
+      });
+    }
+
+    it("delivers the close of a pod whose endpoint is deleted", async () => {
+      const flows = await lab.open([...lab.plans("tcp", "far", "b"), ...lab.plans("tcp", "far", "d")]);
+      await dataplane.send(workloadRemove("b"), workloadRemove("d"));
+      for (const flow of flows) flow.server.socket?.end();
+      for (const flow of flows) await waitFor(`the FIN of ${flow}`, () => flow.client.closedBy === "fin");
+    });
+
+    it("keeps its UDP translation, even after its grace period", async () => {
+      const flows = await openAll("udp");
+      await dataplane.send(...CLOSED);
+      await sendAll(flows, ENDS);
+      endGrace();
+      await sendAll(flows, ENDS);
+      await dataplane.send(...OPEN);
+      // Only the entry can translate a packet that the server sends first.
+      await sendAll(flows, ["server"]);
+      assert.deepEqual(flows.filter((flow) => flow.delivered("server") !== 2).map(String), []);
+    });
+
+    it("stays held through a reload of the ruleset by nft", async () => {
+      const flows = await openAll("tcp");
+      await dataplane.send(...CLOSED);
+      await sendAll(flows, ENDS);
+      lab.nft(`flush ruleset\n${lab.run("nft list ruleset")}`);
+      await dataplane.send();
+      await assertResumes(flows);
+    });
+
+    it("gets no reset while the agent's input is stale", async (t) => {
+      t.after(() => dataplane.setInputs({ isStale: false }));
+      dataplane.setInputs({ isStale: true });
+      await waitFor("the lease has ended", () => !hasLease().some(Boolean));
+      const flows = await openAll("tcp");
+      await dataplane.send(...CLOSED);
+      await sendAll(flows, ["client"]);
+      endGrace();
+      await sendAll(flows, ["server"]);
+      await assertResumes(flows);
+    });
+
+    it("stays denied without an agent, and gets no reset", async () => {
+      await waitFor("the rules may reset", () => hasLease().every(Boolean));
+      const flows = await openAll("tcp");
+      await dataplane.send(...CLOSED);
+      await dataplane.stop();
+      await sendAll(flows, ["client"]);
+      endGrace();
+      await sendAll(flows, ["server"]);
+      assert.deepEqual(
+        flows.filter((flow) => flow.delivered("client") > 0 || flow.delivered("server") > 1),
+        [],
+      );
+      dataplane = lab.startDataplane();
+      await dataplane.send(...CLUSTER, ...OPEN, ...CLOSED, IN_SYNC);
+      await assertResumes(flows);
+    });
+  });
+});
