@@ -195,26 +195,6 @@ test("onSequence() marks the sequence immediately, or after the flush if updates
   assert.deepEqual(setup.log.slice(2), ["flush", "send r1", "mark 3"]);
 });
 
-test("a mark follows PeersRedefined after the edit of a network set or namespace, but not after pod churn", async () => {
-  const profile = (name: string) => ({ type: "Resource", kind: "Profile", namespace: "", name }) as const;
-  for (const [key, type, expected] of [
-    [{ type: "NetworkSet", name: "blocked" }, "updated", true],
-    [profile("kns.shop"), "new", true],
-    [profile("ksa.shop.web"), "updated", true],
-    [profile("ksa.shop.web"), "new", false],
-    [{ type: "PeerGroup", name: "web" }, "updated", false],
-  ] as const) {
-    const setup = rig();
-    await toInSync(setup);
-    await setup.driver.onUpdates([{ ...kv("a"), key, type } as Update]);
-    await setup.clock.advance(10);
-    setup.log.length = 0;
-    setup.driver.onSequence(1);
-    setup.driver.onSequence(2);
-    assert.deepEqual(setup.log, [...(expected ? ["send PeersRedefined"] : []), "mark 1", "mark 2"]);
-  }
-});
-
 test("CalcDriver does not forward ConfigUpdate or DatastoreNotReady to the dataplane", async () => {
   const setup = rig();
   setup.queue.push(

@@ -20,7 +20,6 @@ import {
 } from "@bulrush/proto";
 import type { SourceCallbacks } from "../source/source.ts";
 import type { StateStore } from "../state/state-store.ts";
-import { redefinesPeers } from "./redefines-peers.ts";
 import { RollbackTimer } from "./rollback-timer.ts";
 import { SnapshotBuffer } from "./snapshot-buffer.ts";
 
@@ -107,8 +106,6 @@ interface Running {
   isDirty: boolean;
   /** True if the latest sequence number from Typha has been passed to the dataplane. */
   isMarked: boolean;
-  /** True if an update since the last mark {@link redefinesPeers}. */
-  hasRedefinedPeers: boolean;
   /** True once the datastore has stopped being ready. The graph then keeps the last ready state. */
   isFrozen: boolean;
 }
@@ -281,7 +278,6 @@ export class CalcDriver implements SourceCallbacks {
       const accepted = this.#feed(state.graph, state.setup, updates);
       this.#counts = accepted.findLast(({ key }) => key.type === "ClusterCounts") ?? this.#counts;
       this.#options.store?.append(accepted.filter((update) => update !== this.#counts || update.type !== "updated"));
-      state.hasRedefinedPeers ||= accepted.some(redefinesPeers);
       state.isDirty = true;
       this.#maybeFlush();
     });
@@ -407,7 +403,7 @@ export class CalcDriver implements SourceCallbacks {
     void base?.done();
     const throttle = new Throttle(clock.monotonicMs(), FLUSH_BURST, FLUSH_INTERVAL_MS);
     this.#graph = graph;
-    const flags = { isDirty: true, isMarked: false, isFrozen: false, hasRedefinedPeers: false };
+    const flags = { isDirty: true, isMarked: false, isFrozen: false };
     this.#state = { phase: "running", graph, setup, throttle, ...flags };
     events.onRunning?.();
     this.#maybeFlush();
@@ -472,11 +468,6 @@ export class CalcDriver implements SourceCallbacks {
   #sendMark(state: Running): void {
     if (state.isMarked || state.isFrozen || this.#sequence === undefined) return;
     state.isMarked = true;
-    if (state.hasRedefinedPeers) {
-      state.hasRedefinedPeers = false;
-      // The dataplane reports its own failures.
-      state.setup.dataplane.send([{ msg: "PeersRedefined" }]).catch(() => {});
-    }
     state.setup.dataplane.mark(this.#sequence);
   }
 

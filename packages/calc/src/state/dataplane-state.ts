@@ -214,7 +214,6 @@ export class DataplaneState {
         return;
       case "AddressesReleased":
       case "AddressNotices":
-      case "PeersRedefined":
         return;
       case "DomainTargetsUpdate":
         for (const [key, target] of message.targets) setOrDelete(this.domainTargets, key, target);

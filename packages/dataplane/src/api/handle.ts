@@ -37,8 +37,8 @@ export interface DataplaneHandle {
   send(messages: readonly ToDataplane[]): Promise<void>;
   /**
    * Asks the dataplane to call `onApplied(sequence)` once it has applied all earlier messages and, with
-   * `TerminateDeniedConnections`, blocked the connections that they deny. Those of a changed remote pod are blocked
-   * later, unless `PeersRedefined` has been sent. Sequence numbers must not decrease.
+   * `TerminateDeniedConnections`, the rules stop the open connections that they deny. Sequence numbers must not
+   * decrease.
    */
   mark(sequence: number): void;
   /** Replaces the given inputs, and keeps the others. Does not start an idle dataplane. */
