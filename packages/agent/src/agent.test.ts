@@ -407,19 +407,3 @@ for (const spoofing of ["Disabled", "Any"]) {
     );
   });
 }
-
-for (const [created, hasJoinedLater] of [
-  ["2030-01-01T11:59:00Z", true],
-  ["2030-01-01T12:01:00Z", false],
-  [undefined, false],
-] as const)
-  test(`a host that booted at noon has ${hasJoinedLater ? "" : "not "}joined after an install at ${created}`, async () => {
-    const rig = agentRig({}, undefined, { bootTimeMs: () => Date.parse("2030-01-01T12:00:00Z") });
-    await rig.started;
-    await rig.sync([readyFlag(), ...(created ? [setting("ClusterInformationCreated", created)] : [])]);
-    assert.deepEqual(
-      rig.dataplane.starts.map((config) => config.hasJoinedLater),
-      [hasJoinedLater],
-    );
-    await rig.agent.stop();
-  });

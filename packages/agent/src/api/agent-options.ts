@@ -32,8 +32,6 @@ export interface AgentOptions extends DaemonRuntime {
   readonly state?: StateStore | undefined;
   /** Returns whether the kernel has rules from a previous run. Assumed true when absent. */
   readonly hasRules?: () => boolean;
-  /** Returns the Unix time in milliseconds at which the host booted. When absent, the host is older than the cluster. */
-  readonly bootTimeMs?: () => number;
   readonly listeners?: readonly AgentListener[];
   /** Lists the notices of other components, for the node report. Call `reportNode` when they change. */
   readonly notices?: () => readonly NodeProblem[];

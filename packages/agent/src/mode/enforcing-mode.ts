@@ -13,7 +13,6 @@ import { openNftConnection } from "@bulrush/nftables";
 import type { Logger } from "@bulrush/runtime";
 import type { AgentHandle } from "../api/agent-handle.ts";
 import { markAgentRunning } from "../cleanup/running-agent.ts";
-import { bootTimeMs } from "../boot-time.ts";
 import { createControllers } from "./controllers.ts";
 import { registerRuleMetrics } from "../report/rule-metrics.ts";
 import { registerWireguardMetrics } from "../report/wireguard-metrics.ts";
@@ -77,7 +76,6 @@ export function enterEnforcingMode(local: FelixConfig, logger: Logger): Mode {
     let worker: InspectableDataplane | undefined;
     return {
       hasRules,
-      bootTimeMs: () => bootTimeMs(clock),
       state: directory === "" ? undefined : new StateStore({ directory, hostname, clock, logger }),
       listeners: [
         recordWorkloadScope(config, logger),

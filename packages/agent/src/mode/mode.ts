@@ -15,7 +15,7 @@ export interface ModeContext extends Pick<ProcessOptions, "env">, DaemonRuntime 
 
 /** The components that differ between enforcing mode and shadow mode. */
 export interface ModeComponents
-  extends Pick<AgentOptions, "startDataplane" | "state" | "hasRules" | "bootTimeMs" | "listeners" | "notices"> {
+  extends Pick<AgentOptions, "startDataplane" | "state" | "hasRules" | "listeners" | "notices"> {
   /** Called once, before the agent starts. Returns the mode's handlers for the admin socket. */
   readonly attach: (agent: AgentHandle) => Pick<AdminSocketOptions, "inspect" | "shadow">;
 }

@@ -7,7 +7,6 @@ import type { Update } from "@bulrush/model";
 import type { Encapsulation } from "@bulrush/proto";
 import type { Runtime, Shutdown } from "@bulrush/runtime";
 import type { EffectiveSettings } from "../config/effective-settings.ts";
-import type { InstallTime } from "../config/install-time.ts";
 import type { SettingsReloader } from "../config/settings-reloader.ts";
 import { AgentError } from "../errors.ts";
 import type { GraphSetup } from "../graph/calc-driver.ts";
@@ -19,9 +18,7 @@ export interface DataplaneStageOptions extends Pick<Runtime, "clock" | "logger" 
   readonly settings: EffectiveSettings;
   readonly reloader: Pick<SettingsReloader, "adopt" | "markAfterReloads">;
   readonly validator: UpdateValidator;
-  readonly installTime: InstallTime;
   readonly budget?: Budget | undefined;
-  readonly bootTimeMs?: () => number;
   readonly shutdown: Pick<Shutdown, "signal">;
   readonly startDataplane: StartDataplane;
   readonly dataplaneEvents: DataplaneEvents;
@@ -91,7 +88,7 @@ export class DataplaneStage {
     if (!reloader.adopt(change)) return undefined;
 
     this.#wait("starting the dataplane");
-    const config = this.#configOf(values);
+    const config = dataplaneConfig(values);
     const dataplane = await this.#retry(async () => {
       await this.live?.prepareReplacement(config);
       return this.live ?? this.#start(config);
@@ -115,7 +112,7 @@ export class DataplaneStage {
 
   /** Applies new settings to a running dataplane. Retries until that succeeds or the agent shuts down. */
   reconfigure(values: FelixConfig): Promise<void> {
-    return this.#retry(async () => this.live?.reconfigure(this.#configOf(values)));
+    return this.#retry(async () => this.live?.reconfigure(dataplaneConfig(values)));
   }
 
   /**
@@ -143,11 +140,6 @@ export class DataplaneStage {
       },
     };
     return LiveDataplane.start(startDataplane, config, events, reviewProblems);
-  }
-
-  #configOf(values: FelixConfig): DataplaneConfig {
-    const bootTimeMs = this.#options.bootTimeMs?.() ?? -Infinity;
-    return { ...dataplaneConfig(values), hasJoinedLater: this.#options.installTime.isBefore(bootTimeMs) };
   }
 
   #wait(reason: string): undefined {

@@ -70,8 +70,6 @@ export function dataplaneConfig(settings: FelixConfig) {
     missingFeatures: new Set() as MissingFeatures,
     /** `ipv6Support` and `packetLog` are cleared at startup if the kernel lacks the feature. */
     ipv6Support: settings.Ipv6Support,
-    /** Set by the agent if this host booted after the cluster's ClusterInformation was created. */
-    hasJoinedLater: false as boolean,
     allowSpoofedSources: settings.WorkloadSourceSpoofing === "Any",
     flowLog: settings.FlowLogsLocalReporter === "Enabled",
     /** Whether rules copy denied packets and DNS replies to the flow log. */

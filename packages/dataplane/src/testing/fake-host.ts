@@ -59,7 +59,7 @@ export class FakeHost {
   }
 
   /** Starts a dataplane on this host, with timer jitter fixed at its minimum. */
-  start(settings: Readonly<Record<string, string>> = {}, { hasJoinedLater = false } = {}): LocalDataplane {
+  start(settings: Readonly<Record<string, string>> = {}): LocalDataplane {
     const { flows, routes, sysctls } = this;
     const nft = withRun(this.nft, (transaction, options) => {
       const isProbe = transaction.operations[0]?.table.name === "calico-probe";
@@ -90,7 +90,7 @@ export class FakeHost {
       close: () => undefined,
     };
     return createDataplane({
-      config: { ...testConfig(settings), hasJoinedLater },
+      config: testConfig(settings),
       kernel,
       clock: this.clock,
       random: () => 0,
