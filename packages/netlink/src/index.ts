@@ -19,7 +19,7 @@ export { openRouteConnection } from "./route/open-route-connection.ts";
 export { openRouteMonitor } from "./route/open-route-monitor.ts";
 export type { RouteOperation } from "./route/operation.ts";
 export type { Route, RouteQuery } from "./route/route.ts";
-export type { RoutingRule, RuleChange } from "./route/rule.ts";
+export type { RoutingRule } from "./route/rule.ts";
 export type { OperationFailure, RouteConnection } from "./route/route-connection.ts";
 export type { RouteEvent, RouteMonitor, RouteMonitorOptions } from "./route/route-monitor.ts";
 export { NetlinkSocket } from "./socket/netlink-socket.ts";

@@ -1,5 +1,5 @@
 import { addMember, type CancelTimer, type Clock, must, removeMember, unreachable } from "@bulrush/base";
-import type { InterfaceAddress, Link, Neighbor, RouteEvent, RouteMonitor, RuleChange } from "@bulrush/netlink";
+import type { InterfaceAddress, Link, Neighbor, RouteEvent, RouteMonitor } from "@bulrush/netlink";
 import type { Interface, Interfaces } from "./interfaces.ts";
 import type { Kernel } from "./kernel.ts";
 
@@ -25,8 +25,6 @@ export interface InterfaceMonitorOptions {
   readonly onEventsLost: () => void;
   /** Called immediately, without debouncing, when a route changes or an interface loses an address. */
   readonly onRouteEvent: (event: RouteChange | AddressRemoval) => void;
-  /** Called when a routing rule is added or removed. */
-  readonly onRuleEvent?: (rule: RuleChange) => void;
   /** Called when a neighbor or FDB entry is added, changed or removed. */
   readonly onNeighborEvent?: (entry: Neighbor) => void;
   /** Called immediately when an address is added, changed or removed, even on an excluded interface. */
@@ -164,9 +162,6 @@ export class InterfaceMonitor {
         case "route":
         case "route-removed":
           this.#options.onRouteEvent(event);
-          break;
-        case "rule":
-          this.#options.onRuleEvent?.(event.rule);
           break;
         case "neighbor":
         case "neighbor-removed":

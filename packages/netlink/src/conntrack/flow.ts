@@ -56,8 +56,6 @@ export interface ConntrackConnection {
   flowsOf(addresses: Iterable<string>): Generator<readonly FlowEntry[]>;
   /** Lists the addresses for which {@link flowsOf} finds a flow, in steps like it. An address can be in several parts. */
   addresses(): Generator<ReadonlySet<string>>;
-  /** Returns the entries that satisfy `matches`. They can be deleted for as long as this connection is open. */
-  entriesWhere(matches: (flow: ConntrackFlow) => boolean): FlowEntry[];
   /**
    * Deletes the flows that satisfy `matches`. Returns the number deleted, excluding flows that had already expired.
    * If a deletion fails, the other flows are still deleted, and then the first error is thrown.

@@ -201,7 +201,6 @@ export function createConntrack(
     forEachFlow,
     flowsOf,
     addresses: listAddresses,
-    entriesWhere,
     deleteFlowsWhere,
     close: () => socket.close(),
   };

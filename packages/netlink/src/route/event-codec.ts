@@ -6,7 +6,6 @@ import { decodeLink } from "./link-codec.ts";
 import { decodeNeighbor } from "./neighbor-codec.ts";
 import { decodeRoute } from "./route-codec.ts";
 import type { RouteEvent } from "./route-monitor.ts";
-import { decodeRuleChange } from "./rule-codec.ts";
 
 /** Decodes an rtnetlink notification. Returns `undefined` for unsupported message types and address families. */
 export function decodeRouteEvent(message: MessageReader): RouteEvent | undefined {
@@ -37,11 +36,6 @@ export function decodeRouteEvent(message: MessageReader): RouteEvent | undefined
       const neighbor = decodeNeighbor(message);
       if (neighbor === undefined) return undefined;
       return { kind: message.type === RTM.NEWNEIGH ? "neighbor" : "neighbor-removed", neighbor };
-    }
-    case RTM.NEWRULE:
-    case RTM.DELRULE: {
-      const rule = decodeRuleChange(message);
-      return rule && { kind: "rule", rule };
     }
     default:
       return undefined;

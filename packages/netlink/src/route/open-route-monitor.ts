@@ -3,10 +3,10 @@ import { openMonitor } from "../socket/open-monitor.ts";
 import { decodeRouteEvent } from "./event-codec.ts";
 import type { RouteEvent, RouteMonitor, RouteMonitorOptions } from "./route-monitor.ts";
 
-/** The `sockaddr_nl` bitmask for links, neighbors, and the addresses, routes and rules of both IP families (linux/rtnetlink.h). */
-const GROUPS = (1 << 0) | (1 << 2) | (1 << 4) | (1 << 8) | (1 << 6) | (1 << 10) | (1 << 7) | (1 << 18);
+/** The `sockaddr_nl` bitmask for links, neighbors, and the addresses and routes of both IP families (linux/rtnetlink.h). */
+const GROUPS = (1 << 0) | (1 << 2) | (1 << 4) | (1 << 8) | (1 << 6) | (1 << 10);
 
-/** Subscribes to link, address, route, rule and neighbor events. Occupies one libuv thread pool thread until closed. */
+/** Subscribes to link, address, route and neighbor events. Occupies one libuv thread pool thread until closed. */
 export function openRouteMonitor(options: RouteMonitorOptions): RouteMonitor {
   let events: RouteEvent[] = [];
   const monitor = openMonitor({

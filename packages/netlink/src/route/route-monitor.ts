@@ -2,7 +2,6 @@ import type { InterfaceAddress } from "./address.ts";
 import type { Link } from "./link.ts";
 import type { Neighbor } from "./neighbor.ts";
 import type { Route } from "./route.ts";
-import type { RuleChange } from "./rule.ts";
 
 /** An rtnetlink notification. It carries the object's new state, or its last state for a removal. */
 export type RouteEvent =
@@ -14,7 +13,6 @@ export type RouteEvent =
       /** Set if the route took the place of another, whose removal the kernel does not announce. */
       readonly isReplacement?: true;
     }
-  | { readonly kind: "rule"; readonly rule: RuleChange }
   | { readonly kind: "neighbor" | "neighbor-removed"; readonly neighbor: Neighbor };
 
 /**

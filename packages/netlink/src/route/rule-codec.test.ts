@@ -6,7 +6,7 @@ import { MessageWriter } from "../message/message-writer.ts";
 import { fuzzReader } from "../testing/fuzz.ts";
 import { hexLines, unhex } from "../testing/hex.ts";
 import { writeOperation } from "./operation-codec.ts";
-import { decodeRule, decodeRuleChange } from "./rule-codec.ts";
+import { decodeRule } from "./rule-codec.ts";
 import type { RoutingRule } from "./rule.ts";
 
 /** Routing rules and their hex encodings: `struct fib_rule_hdr`, then FRA_* attributes (linux/fib_rules.h). */
@@ -50,30 +50,6 @@ for (const [name, body] of UNSUPPORTED_RULES)
     const reader = new MessageReader(bytes);
     assert.ok(reader.next());
     assert.equal(decodeRule(reader), undefined);
-  });
-
-const RULE_CHANGES = [
-  [
-    "a destination",
-    "02180000 34000001 00000000 08000100 0a000009",
-    { destination: "10.0.0.9/24", source: "0.0.0.0/0", table: 52 },
-  ],
-  [
-    "an inverted destination as any",
-    "02180000 34000001 02000000 08000100 0a000000",
-    { destination: "0.0.0.0/0", source: "0.0.0.0/0", table: 52 },
-  ],
-  ["an IPv6 blackhole rule", "0a000000 00000006 00000000", { destination: "::/0", source: "::/0", table: 0 }],
-  ["no rule of another address family", "80000000 00000001 00000000", undefined],
-] as const;
-
-for (const [name, body, expected] of RULE_CHANGES)
-  test(`decodeRuleChange() reports ${name}`, () => {
-    const bytes = unhex(`00000000 20000000 00000000 00000000 ${body}`);
-    new DataView(bytes.buffer).setUint32(0, bytes.length, true);
-    const reader = new MessageReader(bytes);
-    assert.ok(reader.next());
-    assert.deepEqual(decodeRuleChange(reader), expected);
   });
 
 test("writeOperation() rejects invalid routing rules", () => {

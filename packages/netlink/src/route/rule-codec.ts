@@ -2,7 +2,7 @@ import { addressBytes } from "@bulrush/ip";
 import type { MessageReader } from "../message/message-reader.ts";
 import type { MessageWriter } from "../message/message-writer.ts";
 import { AF_INET, AF_INET6 } from "./constants.ts";
-import type { RoutingRule, RuleChange } from "./rule.ts";
+import type { RoutingRule } from "./rule.ts";
 import { addressText, badArgument, kernelFamily, mustCidr } from "./text-codec.ts";
 
 /** Routing rule attribute types (linux/fib_rules.h). */
@@ -66,24 +66,6 @@ export function decodeRule(message: MessageReader): RoutingRule | undefined {
     ...(source !== undefined && { source: `${source}/${message.u8(2)}` }),
     ...(protocol !== 0 && { protocol }),
     ...(value !== undefined && { mark: { value, mask: attributes.find(FRA.FWMASK)?.u32() ?? ALL_BITS } }),
-  };
-}
-
-/** Decodes the notification of a rule. Returns `undefined` for a non-IP family. */
-export function decodeRuleChange(message: MessageReader): RuleChange | undefined {
-  const addressFamily = message.u8(0);
-  if (addressFamily !== AF_INET && addressFamily !== AF_INET6) return undefined;
-  const attributes = message.attributes(RULE_BODY_BYTES);
-  const isInverted = (message.u32(8) & FIB_RULE_INVERT) !== 0;
-  const everything = addressFamily === AF_INET ? "0.0.0.0/0" : "::/0";
-  const cidrOf = (type: number, prefixLength: number): string => {
-    const address = addressText(attributes.find(type)?.bytes());
-    return address === undefined || isInverted ? everything : `${address}/${prefixLength}`;
-  };
-  return {
-    destination: cidrOf(FRA.DST, message.u8(1)),
-    source: cidrOf(FRA.SRC, message.u8(2)),
-    table: attributes.find(FRA.TABLE)?.u32() ?? message.u8(4),
   };
 }
 

@@ -13,13 +13,3 @@ export interface RoutingRule {
   /** Identifies the program that added the rule (RTPROT_*). Defaults to 0, unspecified. */
   readonly protocol?: number;
 }
-
-/** The selectors and table of an added or removed routing rule. */
-export interface RuleChange {
-  /** A CIDR whose host bits may be set. Its length is 0 if the rule has no such selector, or is inverted. */
-  readonly destination: string;
-  /** Like `destination`. */
-  readonly source: string;
-  /** The table that the rule looks up, or 0 if it has another action. */
-  readonly table: number;
-}
