@@ -15,8 +15,9 @@ export interface DataplaneInputs {
    */
   readonly isStale: boolean;
   /**
-   * Whether the agent is in sync with its source (initially true), even if that source cannot follow pods. Revocation does
-   * not begin until it has been once, because saved state can be older than the policy that admitted a connection.
+   * Whether the agent is in sync with its source (initially true), even if that source cannot follow pods. Saved state
+   * can be older than the policy that admitted a connection. So if it differs from the kernel's policy, revocation
+   * denies no further connection until this has been true once.
    */
   readonly isInSync: boolean;
   /** The addresses that no message may divert (initially none). This is the only input that triggers an apply. */

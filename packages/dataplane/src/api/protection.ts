@@ -105,7 +105,8 @@ export const POD_NOTICE_KINDS = [
    */
   "AddressRefused",
   /**
-   * Revocation kept connections whose verdict is uncertain, or that the node needs to receive updates. See
+   * Revocation keeps connections that policy may deny: the node needs them to receive updates, conntrack did not see
+   * which end opened them, or another program's flowtable forwards them. See
    * docs/how-to/change-policy.md#limits-of-revocation.
    */
   "ConnectionsKept",
@@ -138,9 +139,8 @@ export const POD_NOTICE_KINDS = [
    */
   "MissingKernelFeature",
   /**
-   * A standalone host has the failsafe ports of a Kubernetes node, which are open to every address. A package upgrade
-   * keeps them on a host that serves one of them. Remedy: Replace them with policy rules. See
-   * docs/how-to/scale-typha.md.
+   * A standalone host has the failsafe ports of a Kubernetes node, which are open to every address. Remedy: Replace
+   * them with policy rules. See docs/how-to/scale-typha.md.
    */
   "NodeFailsafePorts",
 ] as const;

@@ -25,7 +25,7 @@ const TABLE = {
   },
   "queue-overflow": { drops: "held packets and DNS packets that do not fit in the kernel's queue", isUnrecorded: true },
   "conntrack-invalid": { drops: "packets that conntrack considers invalid" },
-  "revoked-connection": { drops: "packets of a connection that the agent has terminated", isUnrecorded: true },
+  "revoked-connection": { drops: "packets of an open connection that policy no longer allows", isUnrecorded: true },
   "dns-overload": { drops: "DNS packets above the rate at which the agent inspects them" },
   "spoofed-source": {
     drops: "packets from a pod with a source address that is not the pod's",

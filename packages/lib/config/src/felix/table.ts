@@ -232,7 +232,7 @@ const ENFORCEMENT = settings(
     TerminateDeniedConnections: {
       type: bool(),
       default: true,
-      doc: "End the established connections that a change of policy, labels or sets denies. If false, a denied connection ends only after rules were missing, or when one of its addresses has recently changed its owner.",
+      doc: "End the established connections that a change of policy, labels or sets denies. If false, a denied connection ends only when one of its addresses has recently changed its owner.",
     },
     Ipv6Support: { type: bool(), default: true, doc: "Program IPv6 rules and routes." },
     IPForwarding: {
