@@ -9,7 +9,8 @@ import { rotateCertificates } from "../harness/cluster/rotate-certificates.ts";
 import { verifyTraffic } from "../harness/cluster/verify-traffic.ts";
 import type { Traffic } from "../harness/lab/traffic.ts";
 import { writeManifest } from "../harness/lab/write-manifest.ts";
-import { checkTraffic, guardedResources, nftGeneration, startGuardedTraffic } from "../harness/lab/guarded-fixture.ts";
+import { checkTraffic, guardedResources, startGuardedTraffic, withNft } from "../harness/lab/guarded-fixture.ts";
+import { assertRulesetKept, type RulesetSnapshot, snapshotRuleset } from "../harness/lab/ruleset-snapshot.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "./scenario.ts";
 
 const NODES = ["host-a", "host-b", "host-c"] as const;
@@ -106,7 +107,7 @@ class Operator {
 
   async replaceAgents(): Promise<void> {
     await this.#expectNoRulesetChange("Replacing the agents", () =>
-      this.#fixture.rollAgents({ FELIX_LOGSEVERITYSCREEN: "DEBUG" }),
+      this.#fixture.rollAgents({ FELIX_LOGSEVERITYSCREEN: "DEBUG" }), { agentStarts: 1 }
     );
     this.#options.progress("replaced the agents without a ruleset change or a gap in enforcement");
   }
@@ -134,15 +135,14 @@ class Operator {
   }
 
   /** Runs an operation and checks that it loses no updates, leaks no traffic and changes no nftables ruleset. */
-  async #expectNoRulesetChange(phase: string, work: () => Promise<void>): Promise<void> {
+  async #expectNoRulesetChange(phase: string, work: () => Promise<void>, { agentStarts = 0 } = {}): Promise<void> {
     const fixture = this.#fixture;
     await fixture.waitForSync();
-    const generations = (): string => NODES.map((host) => nftGeneration(fixture, host)).join();
-    const before = generations();
+    const snapshot = (host: string): RulesetSnapshot => withNft(fixture, host, snapshotRuleset);
+    const snapshots = new Map(NODES.map((host) => [host, snapshot(host)]));
     await work();
     await fixture.waitForSync();
-    const after = generations();
-    if (after !== before) throw new Error(`${phase} changed nftables rulesets: generations ${before} became ${after}`);
+    for (const [host, before] of snapshots) assertRulesetKept(before, snapshot(host), agentStarts, `${phase} (${host})`);
     await this.#check(phase);
   }
 

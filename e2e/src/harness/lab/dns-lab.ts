@@ -19,6 +19,7 @@ import { Lab } from "./lab.ts";
 import { WORK_DIR } from "./layout.ts";
 import type { NetNamespace } from "./namespace.ts";
 import { FABRIC_ADDRESS } from "./network.ts";
+import { withoutConnectionSets } from "./nft-listing.ts";
 import { bindUdp } from "./udp-socket.ts";
 
 /** The addresses of the Service kube-system/kube-dns. */
@@ -263,7 +264,7 @@ export class DnsLab {
 
   /** Returns whether the node's ruleset has an address. Unlike a probe, this creates no flow that keeps it open. */
   isInKernel(address: string): boolean {
-    return this.nft("list ruleset")
+    return withoutConnectionSets(this.nft("list ruleset"))
       .split(/[\s,]+/)
       .includes(address);
   }

@@ -116,7 +116,7 @@ async function checkRevocation(dns: DnsLab): Promise<void> {
   };
   const lookUp = async (name: string): Promise<Connection> => open(name, (await dns.resolve(CLIENT, name))[0]);
   let round = 0;
-  /** Waits until `ended` is reset. The same check would have ended the connections in `kept`. */
+  /** Waits until `ended` is reset. The same rules judge the connections in `kept`. */
   const expect = async (ended: Connection, kept: readonly Connection[]): Promise<void> => {
     round++;
     await waitFor(`${ended.plan.name} is terminated`, () => {
@@ -145,12 +145,12 @@ async function checkRevocation(dns: DnsLab): Promise<void> {
     dns.write(names);
     dns.lab.startAgent();
     await expect(neverResolved, [expired, removed, widened]);
-    const blocklist = chainHandles(dns, "ip calico-blocklist");
+    const hooks = baseChainHandles(dns);
     await dns.resolve(CLIENT, "a.narrowed.test");
     const sharedAddress = await lookUp("b.narrowed.test");
     dns.write(["*.allowed.test", "*.widened.test", "b.narrowed.test"]);
     await expect(removed, [expired, widened, sharedAddress]);
-    assert.deepEqual(chainHandles(dns, "ip calico-blocklist"), blocklist, "the revocation recreated chains");
+    assert.deepEqual(baseChainHandles(dns), hooks, "the revocation recreated base chains");
   } finally {
     for (const connection of connections) connection.close();
   }
@@ -207,7 +207,15 @@ export async function checkRemoval(dns: DnsLab): Promise<void> {
  * Returns a table and its chains with their handles, which change if they are recreated. The kernel then drops the
  * lookups that wait for the agent.
  */
-function chainHandles(dns: DnsLab, table = "inet calico-dns"): string[] {
-  const { stdout } = dns.node.run(() => execaSync`nft --handle list table ${table}`);
+function chainHandles(dns: DnsLab): string[] {
+  const { stdout } = dns.node.run(() => execaSync`nft --handle list table inet calico-dns`);
   return stdout.split("\n").filter((line) => /^\s*(?:table|chain) /.test(line));
+}
+
+/** Like {@link chainHandles}, for the base chains of the policy table. Its other chains change with the policy. */
+function baseChainHandles(dns: DnsLab): string[] {
+  const { stdout } = dns.node.run(() => execaSync`nft --handle --terse list table ip calico`);
+  const chains = stdout.match(/^\s*chain .*(?=\n\s*type )/gm);
+  assert.ok(chains !== null, "the policy table has no base chain");
+  return chains;
 }

@@ -46,9 +46,9 @@ export async function createExamplePods(cluster: Cluster): Promise<void> {
     await cluster.wait("condition=Ready", `--namespace=${namespace}`, "pods", "--all");
 }
 
-/** Opens a connection from `lab/intern` to `address`, port 80, and keeps it open. Returns once data has come back. */
+/** Opens a connection from `lab/intern` to `address`, port 80, and sends on it every second. Returns once data has come back. */
 export async function holdConnection(cluster: Cluster, address: string): Promise<void> {
-  const script = `rm -f /tmp/echo; ((echo hello; sleep 3600) | nc ${address} 80 >/tmp/echo) >/dev/null 2>&1 &
+  const script = `rm -f /tmp/echo; ((for i in $(seq 3600); do echo hello; sleep 1; done) | nc ${address} 80 >/tmp/echo) >/dev/null 2>&1 &
     until grep -qs hello /tmp/echo; do sleep 0.1; done`;
   await cluster.kubectl("exec", "--namespace=lab", "intern", "--", "timeout", "60", "sh", "-c", script);
 }

@@ -115,6 +115,13 @@ export async function revokeConnections(reader: Reader): Promise<void> {
   await holdConnection(reader.cluster, await reader.webAddress());
   reader.write("policy.yaml", ISOLATE_WEB);
   await reader.followGuide("revoke-connection");
+  // The log line follows the first dropped packet by up to 5 s.
+  const agents = ["--namespace=kube-system", "--selector=k8s-app=bulrush-agent", "--tail=-1"];
+  await waitFor(
+    "an agent to log the termination",
+    async () => (await reader.cluster.kubectl("logs", ...agents)).includes("Terminated connections"),
+    CLUSTER_WAIT,
+  );
   assert.match(await reader.followGuide("find-terminations"), /"flows":[1-9]/);
   assert.match(await reader.followGuide("disable-revocation"), /STATUS: deployed/);
   await waitForRollout(reader.cluster);

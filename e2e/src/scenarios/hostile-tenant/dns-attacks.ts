@@ -15,6 +15,7 @@ import {
   numbered,
 } from "../../harness/lab/dns-lab.ts";
 import type { NetNamespace } from "../../harness/lab/namespace.ts";
+import { withoutConnectionSets } from "../../harness/lab/nft-listing.ts";
 import type { ScenarioFigures } from "../scenario.ts";
 
 const ATTACKER = "tenant/attacker";
@@ -89,9 +90,11 @@ async function forge(dns: DnsLab, trusted: Socket): Promise<void> {
 /** Sends the datagram with which the agent opens an address, but without the packet mark that needs a capability. */
 async function forgeUpdate(dns: DnsLab): Promise<void> {
   const [pod, target] = ["10.65.0.20", "198.19.3.5"];
-  const table = dns.nft("list table ip calico");
+  const table = withoutConnectionSets(dns.nft("list table ip calico"));
   const [, ...listId] = must(/(0x\w+) \. (0x\w+) \. 10\.65\.0\.20 /.exec(table) ?? undefined, "an element");
-  const mark = must(/meta mark (0x\w+) oifname "lo"/.exec(table)?.[1], "the mark of an update");
+  // The chain that renews the lease for resets matches another mark in the same way.
+  const otherChains = table.replace(/^\tchain conn-LEASE [^]*?^\t\}$/m, "");
+  const mark = must(/meta mark (0x\w+) oifname "lo"/.exec(otherChains)?.[1], "the mark of an update");
   const datagram = Buffer.concat([
     Buffer.of(8, 0, 0, 0),
     Buffer.from(Uint32Array.from(listId, Number).buffer),

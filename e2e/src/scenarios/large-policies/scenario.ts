@@ -8,8 +8,9 @@ import { openConntrack } from "@bulrush/netlink";
 import { withNetworkNamespace } from "@bulrush/netlink/testing";
 import { openNftConnection, Transaction } from "@bulrush/nftables";
 import { waitFor } from "@bulrush/testkit";
-import { checkTraffic, nftGeneration } from "../../harness/lab/guarded-fixture.ts";
+import { checkTraffic, withNft } from "../../harness/lab/guarded-fixture.ts";
 import { WORK_DIR } from "../../harness/lab/layout.ts";
+import { assertRulesetKept, type RulesetSnapshot, snapshotRuleset } from "../../harness/lab/ruleset-snapshot.ts";
 import { Traffic } from "../../harness/lab/traffic.ts";
 import type { Env } from "../../harness/program.ts";
 import { calico } from "../../harness/resources.ts";
@@ -182,9 +183,11 @@ async function enforceBlocklist(
 
     const restart = async (env: Env = {}): Promise<void> => {
       await cluster.agent(HOST).stop("SIGKILL");
-      const generation = nftGeneration(fixture.cluster, HOST);
+      const snapshot = (): RulesetSnapshot =>
+        withNft(fixture.cluster, HOST, (nft) => snapshotRuleset(nft, { skipsSets: true }));
+      const before = snapshot();
       await fixture.startAgent(env);
-      assert.equal(nftGeneration(fixture.cluster, HOST), generation, "the restarted agent wrote to nftables");
+      assertRulesetKept(before, snapshot(), 1, "Restarting the agent");
     };
     await guarded("restart", restart);
     if (list !== QUICK_LIST) {
@@ -194,7 +197,6 @@ async function enforceBlocklist(
     }
     await probeSamples();
 
-    // The repair comes after the restarts, because the recheck of connections that follows it also writes to nftables.
     let slowestMs = 0;
     await guarded("repair", () =>
       waitForRepair(fixture, familyOf(watched.listed), async () => {
@@ -229,10 +231,7 @@ async function enforceBlocklist(
   await fixture.probe([watched.listed], [edited.listed]);
 }
 
-/**
- * Empties the host's conntrack table. The next list may cover a sender of this one. Revocation would then block its flow
- * for a minute, and the end of that block would count as a write of a restarted agent.
- */
+/** Empties the host's conntrack table, so that the next list's probes meet no flow of this one. */
 function forgetFlows({ cluster }: LargeFixture): void {
   const conntrack = withNetworkNamespace(must(cluster.network.host(HOST), HOST).namespace.path, openConntrack);
   try {

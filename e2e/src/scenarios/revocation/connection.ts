@@ -1,7 +1,6 @@
 import { readSync, writeSync } from "node:fs";
-import { closing, must } from "@bulrush/base";
+import { must } from "@bulrush/base";
 import { parseAddress } from "@bulrush/ip";
-import { openNftConnection } from "@bulrush/nftables";
 import { waitFor } from "@bulrush/testkit";
 import type { NetNamespace } from "../../harness/lab/namespace.ts";
 import {
@@ -103,13 +102,4 @@ export class Connection {
       return 0;
     }
   }
-}
-
-/** Returns true if the agent of a node blocks the connection's packets. A reset follows only 35 s later. */
-export function isBlocked(node: NetNamespace, { plan }: Connection): boolean {
-  using nft = closing(node.run(() => openNftConnection()));
-  const family = plan.address.includes(":") ? "ip6" : "ip";
-  const elements = nft.setElements(family, "calico-blocklist", "blocked-flows") ?? [];
-  const pattern = new RegExp(`^${plan.protocol} \\. \\S+ \\. ${plan.clientPort} \\. \\S+ \\. ${plan.port}$`);
-  return [...elements].some((element) => pattern.test(element));
 }

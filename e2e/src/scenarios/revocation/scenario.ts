@@ -28,9 +28,8 @@ const NODE_A = ["192.0.2.1", "fd00::1"] as const;
 const SERVICE_PORT_OFFSET = 10_000;
 const FIRST_PORT = 20_000;
 const MAX_CONNECTIONS = 1000;
-/** The documented times: a TCP connection survives a denial of the first, and a remote pod's change acts within the second. */
+/** The documented time for which a TCP connection survives a denial. */
 const GRACE_MS = 30_000;
-const REMOTE_CHANGE_MS = 15_000;
 
 function addressesOf(pod: PodName): readonly [string, string] {
   const number = 10 + Object.keys(PODS).indexOf(pod);
@@ -120,10 +119,8 @@ interface Step {
   readonly change: Change;
   /** Matches the names of the connections that must stop, such as "far to service tcp/6". All others must go on. */
   readonly ends?: RegExp;
-  /** Set if the change is that of a remote pod, which takes effect within 15 s instead of before `wait` returns. */
-  readonly isRemote?: true;
   readonly whileAgentsAreDown?: true;
-  /** What happens to the stopped TCP connections. By default, the change is undone at once, and they must survive. */
+  /** What happens to the stopped connections. By default, the change is undone at once, and they must survive. */
   readonly sequel?: "reset" | "undone after the grace period" | "undone while the agents are down";
 }
 
@@ -134,8 +131,7 @@ const STEPS: readonly Step[] = [
   { name: "a staged policy", change: { extra: [denyAll("StagedGlobalNetworkPolicy", "has(app)", "Egress")] } },
   { name: "a new egress policy", change: { extra: [ISOLATED_NEAR] }, ends: /^near/ },
   { name: "a local pod's label", change: { untrusted: ["near"] }, ends: /^near to serv/ },
-  { name: "a remote pod's label", change: { untrusted: ["far"] }, ends: /^far to serv/, isRemote: true },
-  // These follow the sweep of the previous step, so they cannot wait for the next one.
+  { name: "a remote pod's label", change: { untrusted: ["far"] }, ends: /^far to serv/ },
   {
     name: "an address in a network set",
     change: { blockedNets: [`${addressesOf("far")[0]}/32`] },
@@ -168,7 +164,7 @@ const STEPS: readonly Step[] = [
     ends: /^(near|far)/,
     sequel: "reset",
   },
-  { name: "a peer's deletion", change: { deleted: ["far"] }, ends: /^far/, isRemote: true, sequel: "reset" },
+  { name: "a peer's deletion", change: { deleted: ["far"] }, ends: /^far/, sequel: "reset" },
 ];
 
 class Run {
@@ -197,7 +193,7 @@ class Run {
   }
 
   async step(step: Step): Promise<void> {
-    const { change, ends, isRemote, name, sequel, whileAgentsAreDown } = step;
+    const { change, ends, name, sequel, whileAgentsAreDown } = step;
     await this.#apply({});
     const connections = await this.#open();
     const denied = connections.filter(({ plan }) => ends?.test(plan.name) === true);
@@ -207,7 +203,6 @@ class Run {
 
     const changedAtMs = performance.now();
     await this.#apply(change, whileAgentsAreDown);
-    if (isRemote) await until(changedAtMs + REMOTE_CHANGE_MS);
     // Nothing sent from here on may arrive.
     for (const round of [2, 3, 4]) await exchange(allowed, denied, round);
     if (sequel === "undone after the grace period") await until(changedAtMs + GRACE_MS);
@@ -217,11 +212,11 @@ class Run {
         assert.equal(connection.received(side), 1, `After ${name}, ${connection.plan.name} reached the ${side}`);
 
     if (sequel !== "reset") await this.#apply({}, sequel === "undone while the agents are down");
-    await exchange(sequel === "reset" ? allowed : [...allowed, ...deniedTcp], [], 5);
+    await exchange(sequel === "reset" ? allowed : connections, [], 5);
     for (const connection of connections) connection.close();
     this.ended += denied.length;
     this.survived += allowed.length;
-    if (sequel !== "reset") this.resumed += deniedTcp.length;
+    if (sequel !== "reset") this.resumed += denied.length;
   }
 
   /** Writes a world, and waits until both agents have acknowledged it. */
@@ -303,7 +298,7 @@ async function awaitResets(connections: readonly Connection[], { change, name }:
 
 /**
  * Sends a round on all connections and waits until it has crossed the allowed ones. The server sends first, because
- * its egress is open and its packet could make conntrack track a terminated connection again.
+ * its egress is open, so its packet would pass if it were judged in its own direction.
  */
 async function exchange(allowed: readonly Connection[], denied: readonly Connection[], round: number): Promise<void> {
   for (const from of SIDES) {
@@ -320,7 +315,7 @@ async function exchange(allowed: readonly Connection[], denied: readonly Connect
 export const revocation: Scenario = {
   name: "revocation",
   summary:
-    "Changes of policy, labels and sets end only the connections that they deny, and TCP survives a denial of 30 s",
+    "Changes of policy, labels and sets end only the connections that they deny, which survive a denial of 30 s",
   async run({ progress }) {
     writeManifest(FILE, world({}));
     const agentEnv = { FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT" };

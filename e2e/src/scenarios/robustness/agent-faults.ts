@@ -23,7 +23,7 @@ function onNode(name: string, inject: (run: Run, node: string) => Promise<void>)
   };
 }
 
-/** Returns a fault that kills an agent while nothing changes. Its successor must find nothing to write. */
+/** Returns a fault that kills an agent while nothing changes. Its successor must only empty the verdict cache. */
 function idleRestart(name: string, hasState: boolean): Fault {
   return onNode(name, (run, node) =>
     run.withoutKernelWrites(async () => {
@@ -32,7 +32,7 @@ function idleRestart(name: string, hasState: boolean): Fault {
       await run.observe(10);
       run.startAgent(node);
       await waitForNoDrift(run, node);
-    }),
+    }, node),
   );
 }
 

@@ -66,7 +66,7 @@ export class Probes {
 
   #probeUdp({ from, to, port, kind, node, name }: ProbedFlow, payload: Buffer): void {
     const listener = this.#socket(to, `udp ${port}`, () => bound("datagram", port));
-    // The kernel would reuse a port within the minute for which an agent blocks a flow that it has terminated.
+    // The kernel would reuse a port while an earlier flow still has its conntrack entry.
     const sender =
       kind === "new"
         ? this.#socket(from, "sweep", () => bound("datagram", 10_000 + (this.sweeps % 20_000)))

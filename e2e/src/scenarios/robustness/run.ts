@@ -3,6 +3,7 @@ import { must } from "@bulrush/base";
 import type { Resource } from "@bulrush/model";
 import { type Check, type Choices, waitFor } from "@bulrush/testkit";
 import { nftGeneration, withNft } from "../../harness/lab/guarded-fixture.ts";
+import { assertRulesetKept, type RulesetSnapshot, snapshotRuleset } from "../../harness/lab/ruleset-snapshot.ts";
 import { SyncObserver } from "../../harness/lab/sync-observer.ts";
 import type { Program } from "../../harness/program.ts";
 import { type Exception, type History, validate } from "./history.ts";
@@ -223,28 +224,21 @@ export class Run {
     if (!isLong) this.#shortExceptions.add(exception);
   }
 
-  /** Runs `action`, and fails if a node commits an nftables transaction meanwhile. */
-  async withoutKernelWrites(action: () => Promise<void>): Promise<void> {
+  /** Runs `action`, and fails if a node writes to nftables meanwhile. The agent of `restarted` may empty its verdict cache. */
+  async withoutKernelWrites(action: () => Promise<void>, restarted?: string): Promise<void> {
     const generations = (): number[] => this.topology.nodes.map((node) => nftGeneration(this.topology.cluster, node));
     // A checkpoint does not cover the objects that have no flow, so wait until the nodes are quiet.
-    let before: number[] = [];
     await this.until("the rulesets stop changing", async () => {
-      // Terminated flows are blocked for a minute, by a table that a starting agent rewrites.
-      for (const node of this.topology.nodes)
-        assert.ok(
-          withNft(
-            this.topology.cluster,
-            node,
-            (nft) => (nft.setElements("ip", "calico-blocklist", "blocked-flows")?.size ?? 0) === 0,
-          ),
-        );
-      before = generations();
+      const earlier = generations();
       await this.observe(10);
-      assert.deepEqual(generations(), before);
+      assert.deepEqual(generations(), earlier);
     });
+    const snapshot = (node: string): RulesetSnapshot => withNft(this.topology.cluster, node, snapshotRuleset);
+    const snapshots = new Map(this.topology.nodes.map((node) => [node, snapshot(node)]));
     await action();
     await this.observe(10);
-    assert.deepEqual(generations(), before, "A node rewrote its ruleset, although no object changed");
+    for (const [node, before] of snapshots)
+      assertRulesetKept(before, snapshot(node), node === restarted ? 1 : 0, `On ${node}, a fault that changed no object`);
   }
 
   /** Waits until the running agents enforce the latest versions, and validates the history. */

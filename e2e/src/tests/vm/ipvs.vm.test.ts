@@ -13,6 +13,7 @@ import { blockWorkloads } from "@bulrush/dataplane";
 import type { Resource } from "@bulrush/model";
 import { type ConntrackFlow, openConntrack } from "@bulrush/netlink";
 import { openNftConnection } from "@bulrush/nftables";
+import { waitFor } from "@bulrush/testkit";
 import { type ExpectedProbe, mismatches } from "../../harness/lab/cells.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { calico } from "../../harness/resources.ts";
@@ -35,6 +36,9 @@ const NODE = host("node", 1);
 /** Stands for a pod on another node. */
 const REMOTE = host("remote", 2);
 const OUTSIDE = host("outside", 3);
+
+/** A client behind IPVS is reset at its second retransmission after the grace period, which comes after about 105 s. */
+const RESET_TIMEOUT_MS = 240_000;
 
 const CALI = attachment("cali", 1);
 const ATTACHMENTS = [CALI, attachment("ptp", 2), attachment("bridge", 3)];
@@ -230,11 +234,11 @@ function defineTests(): void {
     await assertVerdicts([...everyPath(() => true), ...hostProcesses(true)]);
   });
 
-  for (const [cause, terminateDeniedConnections] of [
-    ["the recheck after a repair", false],
-    ["revocation", true],
+  for (const [title, terminateDeniedConnections] of [
+    ["without revocation, a denial and a repair preserve open connections", false],
+    ["revocation ends denied connections and preserves allowed ones", true],
   ] as const)
-    test(`${cause} ends denied connections and preserves allowed ones`, async (t) => {
+    test(title, async (t) => {
       configure([], { terminateDeniedConnections });
       await waitForPodPolicies(false);
       const allowed: Connection[] = [];
@@ -254,16 +258,21 @@ function defineTests(): void {
       if (!terminateDeniedConnections) {
         for (const connection of [...allowed, ...denied]) connection.exchange();
         lab.shell(NODE, "nft 'flush chain ip calico filter-POSTROUTING; flush chain ip6 calico filter-POSTROUTING'");
+        await waitForPodPolicies(true);
+        for (const connection of [...allowed, ...denied]) connection.exchange();
+        return;
       }
 
-      const lists = (table: string, set: string): boolean =>
-        lab.shell(NODE, `nft list set ${table} calico-blocklist ${set} 2>&1 || true`).includes(` . ${STREAM_DENIED}`);
-      await lab.waitForAgent(NODE, "the denied flows are blocked, and no longer held", () =>
-        ["ip", "ip6"].every((table) => lists(table, "blocked-flows") && !lists(table, "held-flows")),
-      );
+      for (const connection of denied) connection.send();
+      for (const connection of allowed) connection.exchange();
+      assert.equal(tracked(STREAM_DENIED), denied.length, "a held connection lost its conntrack entry");
+      await waitFor("the denied clients are reset", () => denied.every((connection) => connection.isClientReset()), {
+        timeoutMs: RESET_TIMEOUT_MS,
+        ...lab.agent(NODE.name).whileRunning,
+      });
+      for (const connection of denied) connection.assertServerReceivedNothing();
       assert.equal(tracked(STREAM_ALLOWED), allowed.length);
       for (const connection of allowed) connection.exchange();
-      for (const connection of denied) connection.assertReset();
     });
 
   test("a host endpoint applies its forward policy to relayed traffic, and its other policy to the host", async () => {

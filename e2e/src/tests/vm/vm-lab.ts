@@ -220,6 +220,7 @@ interface ConnectOptions {
 export class Connection {
   readonly #client: number;
   readonly #server: number;
+  #isClientReset = false;
 
   constructor(client: number, server: number) {
     this.#client = client;
@@ -232,13 +233,33 @@ export class Connection {
     transfer(this.#server, this.#client, bytes);
   }
 
-  /** Sends a byte to the server, and asserts that the client receives a reset. */
-  assertReset(): void {
-    assert.throws(() => transfer(this.#client, this.#client, 1), { code: "ECONNRESET" });
+  /** Sends a byte to the server, without waiting for it. */
+  send(): void {
+    writeSync(this.#client, Buffer.alloc(1));
+  }
+
+  /** Returns true once the client has received a reset. */
+  isClientReset(): boolean {
+    // A socket reports the error only once.
+    this.#isClientReset ||= tryRead(this.#client) === "ECONNRESET";
+    return this.#isClientReset;
+  }
+
+  assertServerReceivedNothing(): void {
+    assert.notEqual(tryRead(this.#server), 1, "The server received a denied byte");
   }
 
   [Symbol.dispose](): void {
     for (const fd of [this.#client, this.#server]) closeSocket(fd, { reset: true });
+  }
+}
+
+/** Reads at most one byte. Returns the number of bytes, or the code of the error. */
+function tryRead(fd: number): number | string | undefined {
+  try {
+    return readSync(fd, Buffer.alloc(1));
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code;
   }
 }
 
