@@ -19,10 +19,10 @@ function conntrackBench(name: string, summary: string): Bench {
 
 export const revocationBench: Bench = conntrackBench(
   "revocation",
-  "time from a change of labels or policy until the connections that it denies have ended, with 100,000 tracked",
+  "time from a change of labels or policy until the 100,000 connections that it denies have stopped",
 );
 
 export const podDeletionsBench: Bench = conntrackBench(
   "pod-deletions",
-  "CPU time and delays of deleting the flows of 100 remote pods per second, with 100,000 tracked",
+  "CPU time and delays of deleting the flows of 100 remote pods per second, with 100,000 tracked and revocation off",
 );

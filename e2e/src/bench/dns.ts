@@ -21,7 +21,7 @@ import {
 import { isInsideLab, labSignal, prepareLab, runInsideLab } from "../harness/lab/enter.ts";
 import { WORK_DIR } from "../harness/lab/layout.ts";
 import { corednsBinary } from "../harness/real-cluster/tools.ts";
-import { Connection, isBlocked } from "../scenarios/revocation/connection.ts";
+import { Connection } from "../scenarios/revocation/connection.ts";
 import { FIRST_PORTS, SERVER_PORTS, track } from "./conntrack/track.ts";
 import type { Bench } from "./row.ts";
 
@@ -36,8 +36,6 @@ const QUANTILES = [
 ] as const;
 const POLICIES = 1000;
 const TRACKED_FLOWS = 100_000;
-/** The agent paces consecutive revocation passes. After this pause, a pass starts at once. */
-const PAUSE_MS = 5000;
 const SERVICES = 5000;
 const SELECTED_PODS: readonly PodName[] = [SELECTED, "shop/neighbor", "tenant/attacker", ...FLOODING_PODS];
 /** The documented limits of one pod, per second: the addresses that it may open, and the queries that are inspected. */
@@ -86,14 +84,14 @@ async function measureLatency(dns: DnsLab, rounds: number, print: Print): Promis
     await dns.expect(SELECTED, lookups.lastAddresses(100), true);
   };
   let port = 20_000;
-  const connect = (protocol: "tcp" | "udp"): Promise<Connection> => {
+  const connect = (): Promise<Connection> => {
     const ends = { client: dns.internet, server: dns.pod(UNSELECTED.name), address: UNSELECTED.address };
-    return Connection.open({ ...ends, name: `a flow to port ${port}`, protocol, port, clientPort: port });
+    return Connection.open({ ...ends, name: `a flow to port ${port}`, protocol: "udp", port, clientPort: port + 15_000 });
   };
   /** Replaces the policies of `other` with ones that admit the next port, and waits until that port is open. */
   const writePolicies = async (count: number): Promise<void> => {
     dns.lab.write(ingressPolicies(count, ++port), "other.json");
-    (await connect("udp")).close();
+    (await connect()).close();
   };
 
   await lookups.during(() => setTimeout(2000));
@@ -108,9 +106,18 @@ async function measureLatency(dns: DnsLab, rounds: number, print: Print): Promis
   dns.node.run(() => writeFileSync("/proc/sys/net/netfilter/nf_conntrack_udp_timeout", "3600"));
   track(dns.pod("team/app"), UNSELECTED.address, TRACKED_FLOWS);
   await report(`revocation with ${TRACKED_FLOWS} flows`, async () => {
-    const denied = await connect("tcp");
-    await setTimeout(PAUSE_MS);
-    const isEnded = (): boolean => isBlocked(dns.node, denied);
+    const denied = await connect();
+    // Without a reply, each datagram would pass policy like the first.
+    denied.send("server", 1);
+    await waitFor("the flow is established", () => denied.received("client") === 1);
+    let round = 0;
+    const isEnded = (): boolean => {
+      round = (round % 255) + 1;
+      denied.send("client", round);
+      // The kernel forwards over veth pairs within the call that sends.
+      return denied.received("server") !== round;
+    };
+    if (isEnded()) throw new Error("The flow carries no data, although policy allows it");
     const samples = await lookups.during(async () => {
       await writePolicies(1);
       await waitFor("the denied connection ends", isEnded, { intervalMs: 20 });

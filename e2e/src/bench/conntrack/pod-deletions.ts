@@ -97,7 +97,8 @@ function print(metric: string, value: number, unit: string, floor?: number): voi
 }
 
 async function main(seconds: number): Promise<void> {
-  const lab = await startGuardedLab();
+  // With revocation, the deletion of a remote pod deletes no flow.
+  const lab = await startGuardedLab({ FELIX_TERMINATEDENIEDCONNECTIONS: "false" });
   try {
     const pod = (name: string): NetNamespace => must(lab.network.pod(`world/${name}`), name).namespace;
     const host = must(lab.network.host("host-a"), "host-a").namespace;

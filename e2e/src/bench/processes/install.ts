@@ -17,6 +17,7 @@ import { PodReplacements } from "./pod-replacements.ts";
 import { PodTraffic } from "./pod-traffic.ts";
 import {
   compare,
+  compareWithEarlier,
   CONNTRACK_SYSCTL,
   MIB,
   printRow,
@@ -49,10 +50,19 @@ const AGENT_METRICS_PORT = 9091;
 /** The upper bounds on the ratio of the whole install's CPU time. */
 const TOTAL_TARGETS: Readonly<Partial<Record<SizeName, number>>> = { small: 1, large: 0.5 };
 
+/** The upper bounds on the agent's ratios to the earlier release. */
+const AGENT_TARGETS = { cpu: 0.7, privateMemory: 1.1 } as const;
+/** A quick window is too short for this limit. */
+const MAX_WALKS_PER_MINUTE = quick ? undefined : 2;
+
 const parameters = { size, mix, name: "install" };
 
 function report(metric: string, unit: string, values: Values, targets: Targets = {}): void {
   printRow({ case: parameters, metric: `${metric}, default install`, unit, ...compare(values, targets) });
+}
+
+function reportAgainstEarlier(name: string, unit: string, values: Values, limit: number): void {
+  printRow({ case: parameters, unit, ...compareWithEarlier(name, "default install", values, limit) });
 }
 
 const phase = (name: string, action: () => Promise<unknown>): Promise<void> =>
@@ -154,7 +164,8 @@ async function measureLive(): Promise<void> {
   report("entries in the shared conntrack table", "", [countEntries()]);
   for (const [role, values] of cpu) report(`${role} CPU`, "ms/s", values);
   report("CPU of the whole install", "ms/s", totalCpu(cpu), { limit: TOTAL_TARGETS[size] });
-  report("agent conntrack walks", "per minute", [(60 * walks) / WINDOW_SECONDS]);
+  report("agent conntrack walks", "per minute", [(60 * walks) / WINDOW_SECONDS], { valueLimit: MAX_WALKS_PER_MINUTE });
+  reportAgainstEarlier("agent CPU", "ms/s", must(cpu.get("agent"), "the agents' CPU time"), AGENT_TARGETS.cpu);
 }
 
 function reportMemory(role: Role): void {
@@ -162,6 +173,7 @@ function reportMemory(role: Role): void {
     readEach(role, (stack) => stack.residentBytes(role, field) / MIB);
   report(`${role} RSS`, "MiB", read("VmRSS"));
   report(`${role} private memory`, "MiB", read("RssAnon"));
+  if (role === "agent") reportAgainstEarlier("agent private memory", "MiB", read("RssAnon"), AGENT_TARGETS.privateMemory);
 }
 
 /**

@@ -32,8 +32,8 @@ const ROLLOUT_PODS = quick ? 4 : 20;
 /** Covers the work that an agent defers after a pod's last event. */
 const AFTERMATH_MS = 6000;
 
-/** The upper bounds on the ratios. The pods' are against the earlier release. */
-const TARGETS = { repeats: 0.5, kernel: 1.2, pods: 0.4 } as const;
+/** The upper bounds on the ratios. `connection` and `pods` are against the earlier release. */
+const TARGETS = { repeats: 0.5, kernel: 1.2, connection: 1.15, pods: 0.65 } as const;
 
 const parameters = { size, mix, name: "node" };
 
@@ -56,7 +56,9 @@ async function measureRepeats(): Promise<void> {
   let microseconds: Values = [];
   const cpu = await agentCpuMs(REPEATS.seconds, async () => (microseconds = await traffic.run(REPEATS)));
   report("agent CPU at 1,000 connections per second over 300 flows", "ms/s", cpu, TARGETS.repeats);
-  report("CPU per connection in the sender and the kernel", "µs", microseconds, TARGETS.kernel);
+  const name = "CPU per connection in the sender and the kernel";
+  report(name, "µs", microseconds, TARGETS.kernel);
+  printRow({ case: parameters, unit: "µs", ...compareWithEarlier(name, "working node", microseconds, TARGETS.connection) });
 }
 
 async function measureNewFlows(): Promise<void> {

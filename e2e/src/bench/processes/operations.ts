@@ -9,9 +9,10 @@ import { acceptsLightClients, CLIENTS, LightClients, otherNodes, TimedChurn } fr
 import { KernelLatency } from "./kernel-latency.ts";
 import { writeStatusReports } from "./live-cluster.ts";
 import type { MixName } from "./mixes.ts";
-import { measureConnections, measurePodAdmission, measurePolicyLatency } from "./packets.ts";
+import { measureConnections, measurePodAdmission, measurePolicyEdits } from "./packets.ts";
 import {
   compare,
+  compareWithEarlier,
   MIB,
   printRow,
   startSideBySide,
@@ -86,11 +87,18 @@ const VALUE_TARGETS: Readonly<Record<string, number>> = {
   "updates sent for status reports, 250 clients": 0,
 };
 
+/** The upper bounds on the ratio of Bulrush to its earlier release. */
+const EARLIER_TARGETS = { smallPacket: 1.1, newConnection: 1.15, policyEdit: 1 } as const;
+
 function report(metric: string, unit: string, values: Values): void {
   const typhaLimit = size === "large" ? TYPHA_TARGETS[metric] : undefined;
   const limit = typhaLimit ?? (isUniform ? TARGETS[size][metric] : undefined);
   const targets = { limit, valueLimit: VALUE_TARGETS[metric] };
   printRow({ case: { size, mix, name: "operations" }, metric, unit, ...compare(values, targets) });
+}
+
+function reportAgainstEarlier(name: string, condition: string, unit: string, values: Values, limit: number): void {
+  printRow({ case: { size, mix, name: "operations" }, unit, ...compareWithEarlier(name, condition, values, limit) });
 }
 
 const phase = (name: string, action: () => Promise<unknown>): Promise<void> =>
@@ -259,15 +267,23 @@ if (isUniform) await phase("idle processes", measureIdle);
 
 // These measurements add pods and policies, so they come last.
 
-await phase("policy latency", async () =>
-  report("policy created to enforced", "ms", await measurePolicyLatency(testbed, LATENCY_SAMPLES)),
-);
+await phase("policy latency", async () => {
+  const { agentCpuMs, latencyMs } = await measurePolicyEdits(testbed, LATENCY_SAMPLES);
+  report("policy created to enforced", "ms", latencyMs);
+  reportAgainstEarlier("policy created to enforced", "one at a time", "ms", latencyMs, EARLIER_TARGETS.policyEdit);
+  reportAgainstEarlier("agent CPU per new policy", "one at a time", "ms", agentCpuMs, EARLIER_TARGETS.policyEdit);
+});
 if (size === "small")
   await phase("new connections", async () => {
     // The manager would write the status of 1,000 policies meanwhile.
     for (const stack of stacks) await stack.stop(["manager"]);
-    for (const [policies, values] of await measureConnections(testbed, [10, 1000], quick ? 5 : 45))
-      report(`CPU per new connection, ${policies.toLocaleString("en-US")} policies`, "µs", values);
+    const costs = await measureConnections(testbed, [10, 200, 1000], quick ? 5 : 45);
+    for (const [count, { newConnection, smallPacket }] of costs) {
+      const policies = `${count.toLocaleString("en-US")} policies`;
+      report(`CPU per new connection, ${policies}`, "µs", newConnection);
+      reportAgainstEarlier("CPU per new connection", policies, "µs", newConnection, EARLIER_TARGETS.newConnection);
+      reportAgainstEarlier("CPU per small packet", policies, "µs", smallPacket, EARLIER_TARGETS.smallPacket);
+    }
   });
 if (size === "large" || quick)
   await phase("fan-out", async () => {

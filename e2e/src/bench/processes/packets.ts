@@ -19,6 +19,7 @@ import {
   startConnect,
 } from "../../harness/lab/posix.ts";
 import { runningPod } from "../../harness/resources.ts";
+import { PingPong } from "./ping-pong.ts";
 import type { Stack } from "./stack.ts";
 import type { BenchTestbed } from "./testbed.ts";
 import {
@@ -35,11 +36,12 @@ import {
 const PORT = 8080;
 /** The time between two changes. It keeps Felix's rate limit on dataplane updates out of the latency. */
 const PAUSE_MS = 250;
-/** The pause between policies also outlasts revocation's walk for the previous one, which starts up to 250 ms late. */
+/** Outlasts the work that an agent defers after a policy, such as the earlier release's walk of the conntrack table. */
 const POLICY_PAUSE_MS = 600;
 /** Policies come through another watch than pods, and a pod that overtook its policies would admit everything. */
 const POLICY_LEAD_MS = 5000;
 const CONNECTIONS_PER_ROUND = 300;
+const PACKETS_PER_ROUND = 2000;
 const WAIT = { timeoutMs: 120_000, intervalMs: 200 } as const;
 
 interface TestPod {
@@ -75,25 +77,33 @@ export async function timeToArrival(probe: FirstArrival, change: () => Promise<u
   return arrivalMs - startMs;
 }
 
+/** The medians of a new NetworkPolicy, in milliseconds. */
+interface PolicyCosts {
+  /** The time from the API call to the first datagram that the policy admits. */
+  readonly latencyMs: number[];
+  /** The CPU time of the agent's threads, without that of child processes. */
+  readonly agentCpuMs: number[];
+}
+
 /**
- * Returns the median time in milliseconds from the API call that creates a NetworkPolicy to the first datagram that the
- * policy admits. The stacks take turns with each sample, so that all meet the same API server, and the others are
- * frozen so that they do not compete for the cores.
+ * Creates policies one by one. The stacks take turns with each sample, so that all meet the same API server, and the
+ * others are frozen so that they do not compete for the cores.
  */
-export async function measurePolicyLatency(testbed: BenchTestbed, samples: number): Promise<number[]> {
+export async function measurePolicyEdits(testbed: BenchTestbed, samples: number): Promise<PolicyCosts> {
   const { stacks, kube } = testbed;
   const namespace = "latency";
   const [client, server] = [localPod(namespace, "sender"), localPod(namespace, "receiver")];
   const paths = stacks.map((stack) => {
     const latencies: number[] = [];
-    return { stack, from: stack.addPod(client), to: stack.addPod(server), latencies };
+    const cpuTimes: number[] = [];
+    return { stack, from: stack.addPod(client), to: stack.addPod(server), latencies, cpuTimes };
   });
   await testbed.write([...isolatedNamespace(namespace), podWrite(client), podWrite(server)]);
 
   testbed.progress("policy latency");
   // The first sample is discarded, because it includes the setup of the pods.
   for (let sample = 0; sample <= samples; sample++)
-    for (const { stack, from, to, latencies } of paths) {
+    for (const { stack, from, to, latencies, cpuTimes } of paths) {
       // Each sample has its own port, because conntrack keeps an admitted flow open.
       const port = PORT + sample;
       const rules = admit({ podSelector: select(client) }, port, "UDP");
@@ -105,12 +115,20 @@ export async function measurePolicyLatency(testbed: BenchTestbed, samples: numbe
       for (const other of others) thaw.defer(() => other.signal("SIGCONT"));
       const probe = new FirstArrival(from, to, addressOf(server), port);
       if (sample > 0 && (await probe.isOpen(10))) throw new Error(`${stack.name} admits port ${port} without a policy`);
+      const cpuBeforeMs = stack.threadCpuMs("agent");
       const latencyMs = await timeToArrival(probe, () => kube.admin.create(policy));
-      if (sample > 0) latencies.push(latencyMs);
       probe.close();
+      await sleep(POLICY_PAUSE_MS);
+      if (sample > 0) {
+        latencies.push(latencyMs);
+        cpuTimes.push(stack.threadCpuMs("agent") - cpuBeforeMs);
+      }
       await kube.admin.delete(policy);
     }
-  return paths.map(({ latencies }) => median(latencies));
+  return {
+    latencyMs: paths.map(({ latencies }) => median(latencies)),
+    agentCpuMs: paths.map(({ cpuTimes }) => median(cpuTimes)),
+  };
 }
 
 /**
@@ -204,21 +222,38 @@ export function connectOnce(listener: number, address: Address, port: number): b
   return server !== undefined;
 }
 
-/** Listens on a port of `to`. Returns a function that connects `count` times and returns whether all were admitted. */
-function openPath(from: NetNamespace, to: NetNamespace, address: Address, port: number): (count: number) => boolean {
+interface Path {
+  /** Connects `count` times, and returns whether all connections were admitted. */
+  connect(count: number): boolean;
+  /** Opens a connection that stays open. */
+  hold(): PingPong;
+}
+
+/** Listens on a port of `to`. */
+function openPath(from: NetNamespace, to: NetNamespace, address: Address, port: number): Path {
   const listener = to.run(() => openSocket(4, "stream"));
   bindAny(listener, 4, port);
   listen(listener, 16);
-  return (count) =>
-    from.run(() => {
-      for (let i = 0; i < count; i++) if (!connectOnce(listener, address, port)) return false;
-      return true;
-    });
+  return {
+    connect: (count) =>
+      from.run(() => {
+        for (let i = 0; i < count; i++) if (!connectOnce(listener, address, port)) return false;
+        return true;
+      }),
+    hold: () => new PingPong(from, listener, address, port),
+  };
+}
+
+/** CPU times in microseconds. */
+interface TrafficCosts {
+  readonly newConnection: number[];
+  readonly smallPacket: number[];
 }
 
 /**
- * Returns the CPU time in microseconds of a new TCP connection to a pod, for each number of policies that select the
- * pod. Each policy admits another client pod to another port, and only the last one matches, which is the worst case.
+ * Returns the CPU time of a new TCP connection to a pod, and of a small packet of an open one, for each number of
+ * policies that select the pod. Each policy admits another client pod to another port, and only the last one matches,
+ * which is the worst case.
  *
  * One thread runs both ends and the kernel's forwarding without blocking, so the elapsed time is CPU time. The thread's
  * own CPU clock would omit the forwarding on kernels that account for interrupts separately. The median of many short,
@@ -228,7 +263,7 @@ export async function measureConnections(
   testbed: BenchTestbed,
   policyCounts: readonly number[],
   rounds: number,
-): Promise<ReadonlyMap<number, number[]>> {
+): Promise<ReadonlyMap<number, TrafficCosts>> {
   const namespace = "connections";
   const client = localPod(namespace, "client");
   const remote = Array.from({ length: Math.max(...policyCounts) - 1 }, (_, i) => ({
@@ -242,8 +277,10 @@ export async function measureConnections(
     const from = stack.addPod(client);
     return servers.map((server) => {
       const to = stack.addPod(server);
-      const [connect, connectDenied] = [PORT, PORT + 1].map((port) => openPath(from, to, addressOf(server), port));
-      return { stack, server, connect: must(connect, "a path"), connectDenied, samples: [] as number[] };
+      const allowed = openPath(from, to, addressOf(server), PORT);
+      const denied = openPath(from, to, addressOf(server), PORT + 1);
+      const samples: TrafficCosts = { newConnection: [], smallPacket: [] };
+      return { stack, server, allowed, denied, samples };
     });
   });
   await testbed.write([
@@ -259,21 +296,33 @@ export async function measureConnections(
     ),
   ]);
   const { address } = must(remote.at(-1), "a remote client");
-  for (const { stack, connect, connectDenied } of paths) {
-    await waitFor(`${stack.name} enforces all policies`, () => stack.hasInSet(address) && connect(1), WAIT);
-    if (connectDenied?.(1) !== false) throw new Error(`${stack.name} admits a connection that no policy allows`);
+  for (const { stack, allowed, denied } of paths) {
+    await waitFor(`${stack.name} enforces all policies`, () => stack.hasInSet(address) && allowed.connect(1), WAIT);
+    if (denied.connect(1)) throw new Error(`${stack.name} admits a connection that no policy allows`);
   }
 
   for (let round = 0; round < rounds; round++)
-    for (const { stack, connect, samples } of paths) {
+    for (const { stack, allowed, samples } of paths) {
       const startMs = performance.now();
-      if (!connect(CONNECTIONS_PER_ROUND)) throw new Error(`${stack.name} dropped an allowed connection`);
-      samples.push(((performance.now() - startMs) * 1000) / CONNECTIONS_PER_ROUND);
+      if (!allowed.connect(CONNECTIONS_PER_ROUND)) throw new Error(`${stack.name} dropped an allowed connection`);
+      samples.newConnection.push(microsecondsEach(startMs, CONNECTIONS_PER_ROUND));
+    }
+  for (let round = 0; round < rounds; round++)
+    for (const { allowed, samples } of paths) {
+      using connection = allowed.hold();
+      const startMs = performance.now();
+      connection.exchange(PACKETS_PER_ROUND);
+      samples.smallPacket.push(microsecondsEach(startMs, PACKETS_PER_ROUND));
     }
   return new Map(
-    servers.map((server) => [
-      server.policies,
-      paths.filter((path) => path.server === server).map(({ samples }) => median(samples)),
-    ]),
+    servers.map((server) => {
+      const medians = (cost: keyof TrafficCosts): number[] =>
+        paths.filter((path) => path.server === server).map(({ samples }) => median(samples[cost]));
+      return [server.policies, { newConnection: medians("newConnection"), smallPacket: medians("smallPacket") }];
+    }),
   );
+}
+
+function microsecondsEach(startMs: number, count: number): number {
+  return ((performance.now() - startMs) * 1000) / count;
 }

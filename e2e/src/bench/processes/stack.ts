@@ -10,6 +10,7 @@ import { ADMIN_TOKEN } from "../../harness/kube/kube-files.ts";
 import type { KubeServer } from "../../harness/kube/kube-server.ts";
 import { NetNamespace } from "../../harness/lab/namespace.ts";
 import { deviceOf } from "../../harness/lab/network.ts";
+import { withoutConnectionSets } from "../../harness/lab/nft-listing.ts";
 import { MANAGER_HEALTH_PORT } from "../../harness/manager.ts";
 import { type Env, Program } from "../../harness/program.ts";
 import { agentTlsEnv, issueSyncTls, type SyncTls, typhaTlsEnv } from "../../harness/tls.ts";
@@ -277,7 +278,8 @@ export class Stack {
 
   /** True if an nftables set on the agent's host has the address. */
   hasInSet(address: string): boolean {
-    return new RegExp(`\\b${address.replaceAll(".", String.raw`\.`)}\\b`).test(this.#nft("list sets ip"));
+    const sets = withoutConnectionSets(this.#nft("list sets ip"));
+    return new RegExp(`\\b${address.replaceAll(".", String.raw`\.`)}\\b`).test(sets);
   }
 
   /** True if the agent's host has an nftables table of this name. */
