@@ -86,7 +86,13 @@ async function measureLatency(dns: DnsLab, rounds: number, print: Print): Promis
   let port = 20_000;
   const connect = (): Promise<Connection> => {
     const ends = { client: dns.internet, server: dns.pod(UNSELECTED.name), address: UNSELECTED.address };
-    return Connection.open({ ...ends, name: `a flow to port ${port}`, protocol: "udp", port, clientPort: port + 15_000 });
+    return Connection.open({
+      ...ends,
+      name: `a flow to port ${port}`,
+      protocol: "udp",
+      port,
+      clientPort: port + 15_000,
+    });
   };
   /** Replaces the policies of `other` with ones that admit the next port, and waits until that port is open. */
   const writePolicies = async (count: number): Promise<void> => {

@@ -106,8 +106,10 @@ class Operator {
   }
 
   async replaceAgents(): Promise<void> {
-    await this.#expectNoRulesetChange("Replacing the agents", () =>
-      this.#fixture.rollAgents({ FELIX_LOGSEVERITYSCREEN: "DEBUG" }), { agentStarts: 1 }
+    await this.#expectNoRulesetChange(
+      "Replacing the agents",
+      () => this.#fixture.rollAgents({ FELIX_LOGSEVERITYSCREEN: "DEBUG" }),
+      { agentStarts: 1 },
     );
     this.#options.progress("replaced the agents without a ruleset change or a gap in enforcement");
   }
@@ -142,7 +144,8 @@ class Operator {
     const snapshots = new Map(NODES.map((host) => [host, snapshot(host)]));
     await work();
     await fixture.waitForSync();
-    for (const [host, before] of snapshots) assertRulesetKept(before, snapshot(host), agentStarts, `${phase} (${host})`);
+    for (const [host, before] of snapshots)
+      assertRulesetKept(before, snapshot(host), agentStarts, `${phase} (${host})`);
     await this.#check(phase);
   }
 

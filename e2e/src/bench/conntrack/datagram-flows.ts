@@ -24,7 +24,8 @@ export class DatagramFlows {
     for (let socket = 0; socket < count / SERVER_PORTS; socket++) {
       const fd = client.run(() => openSocket(4, "datagram"));
       bindAny(fd, 4, FIRST_PORTS.client + socket);
-      for (let port = 0; port < SERVER_PORTS; port++) sendTo(fd, Buffer.of(0), this.#address, FIRST_PORTS.server + port);
+      for (let port = 0; port < SERVER_PORTS; port++)
+        sendTo(fd, Buffer.of(0), this.#address, FIRST_PORTS.server + port);
       // The kernel forwards over veth pairs within the call that sends.
       arrived += this.#answer();
       closeSocket(fd);

@@ -173,7 +173,8 @@ function reportMemory(role: Role): void {
     readEach(role, (stack) => stack.residentBytes(role, field) / MIB);
   report(`${role} RSS`, "MiB", read("VmRSS"));
   report(`${role} private memory`, "MiB", read("RssAnon"));
-  if (role === "agent") reportAgainstEarlier("agent private memory", "MiB", read("RssAnon"), AGENT_TARGETS.privateMemory);
+  if (role === "agent")
+    reportAgainstEarlier("agent private memory", "MiB", read("RssAnon"), AGENT_TARGETS.privateMemory);
 }
 
 /**

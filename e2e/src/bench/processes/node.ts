@@ -58,7 +58,11 @@ async function measureRepeats(): Promise<void> {
   report("agent CPU at 1,000 connections per second over 300 flows", "ms/s", cpu, TARGETS.repeats);
   const name = "CPU per connection in the sender and the kernel";
   report(name, "µs", microseconds, TARGETS.kernel);
-  printRow({ case: parameters, unit: "µs", ...compareWithEarlier(name, "working node", microseconds, TARGETS.connection) });
+  printRow({
+    case: parameters,
+    unit: "µs",
+    ...compareWithEarlier(name, "working node", microseconds, TARGETS.connection),
+  });
 }
 
 async function measureNewFlows(): Promise<void> {

@@ -14,7 +14,10 @@ export interface RulesetSnapshot {
 const NO_ELEMENTS: ReadonlySet<string> = new Set();
 
 /** Reads a host's ruleset. Set `skipsSets` if the sets are too large to read. */
-export function snapshotRuleset(nft: NftConnection, { skipsSets = false } = {}): RulesetSnapshot {
+export function snapshotRuleset(
+  nft: NftConnection,
+  { skipsSets }: { readonly skipsSets?: true } = {},
+): RulesetSnapshot {
   // The `conn-*` sets follow the traffic, and not only the objects.
   const known = (set: string) => (skipsSets || set.startsWith("conn-") ? NO_ELEMENTS : undefined);
   const generation = nft.generation();

@@ -314,8 +314,7 @@ async function exchange(allowed: readonly Connection[], denied: readonly Connect
 
 export const revocation: Scenario = {
   name: "revocation",
-  summary:
-    "Changes of policy, labels and sets end only the connections that they deny, which survive a denial of 30 s",
+  summary: "Changes of policy, labels and sets end only the connections that they deny, which survive a denial of 30 s",
   async run({ progress }) {
     writeManifest(FILE, world({}));
     const agentEnv = { FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT" };

@@ -238,7 +238,12 @@ export class Run {
     await action();
     await this.observe(10);
     for (const [node, before] of snapshots)
-      assertRulesetKept(before, snapshot(node), node === restarted ? 1 : 0, `On ${node}, a fault that changed no object`);
+      assertRulesetKept(
+        before,
+        snapshot(node),
+        node === restarted ? 1 : 0,
+        `On ${node}, a fault that changed no object`,
+      );
   }
 
   /** Waits until the running agents enforce the latest versions, and validates the history. */

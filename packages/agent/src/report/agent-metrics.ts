@@ -200,7 +200,11 @@ function registerDataplane(metrics: Metrics, read: () => DataplaneCounters | und
   counter("felix_nft_calls", "Non-empty nftables transactions", "nftTransactions");
   counter("felix_nft_list_calls", "Full reads of the nftables state from the kernel", "nftReads");
   counter("bulrush_route_writes", "Routes and neighbor entries written or removed", "routeWrites");
-  counter("bulrush_conntrack_scans_total", "Walks of the conntrack table, for released addresses or for the connections that revocation keeps", "conntrackScans");
+  counter(
+    "bulrush_conntrack_scans_total",
+    "Walks of the conntrack table, for released addresses or for the connections that revocation keeps",
+    "conntrackScans",
+  );
   counter(
     "bulrush_agent_uncertain_connections",
     "Connections that revocation kept although policy may deny them",
