@@ -182,13 +182,18 @@ test("documented limits equal the constants in the source code", () => {
   for (const [, description = "", bound = "", effect = ""] of rows) {
     const [, file, name] = /<!-- (\S+) (\w+) -->/.exec(effect) ?? [];
     assert.ok(file && name, `${description}: name the source file and the constant in a comment`);
-    // Find the first constant or field called `name` in the source file. Its value may use multiplication and left
-    // shifts.
-    const match = new RegExp(`\\b${name}(?:: number)?(?: =|:) ([\\d_]+(?: (?:\\*|<<) [\\d_]+)*)`).exec(readText(file));
+    // Find the first constant or field called `name` in the source file. Its value may use multiplication, powers
+    // and left shifts, which apply from left to right.
+    const match = new RegExp(`\\b${name}(?:: number)?(?: =|:) ([\\d_]+(?: (?:\\*\\*?|<<) [\\d_]+)*)`).exec(
+      readText(file),
+    );
     const [first = "", ...rest] = (match?.[1] ?? "").replaceAll("_", "").split(" ");
     let value = Number(first);
-    for (let i = 0; i < rest.length; i += 2)
-      value = rest[i] === "*" ? value * Number(rest[i + 1]) : value * 2 ** Number(rest[i + 1]);
+    for (let i = 0; i < rest.length; i += 2) {
+      const operand = Number(rest[i + 1]);
+      if (rest[i] === "**") value **= operand;
+      else value *= rest[i] === "*" ? operand : 2 ** operand;
+    }
     assert.equal(parseLimit(bound), value, `${description}: ${bound}, in ${file} ${name} ${match?.[1] ?? "not found"}`);
   }
 });
