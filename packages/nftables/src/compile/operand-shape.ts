@@ -151,7 +151,7 @@ const CTS: Readonly<Record<CtKey, OperandShape>> = {
   state: ct({ key: CT_KEY.state }, 4, DATATYPE.ct_state, unsignedEncoder("ct state", 4, "host")),
   status: ct({ key: CT_KEY.status }, 4, DATATYPE.ct_status, unsignedEncoder("ct status", 4, "host")),
   mark: ct({ key: CT_KEY.mark }, 4, DATATYPE.mark, unsignedEncoder("ct mark", 4, "host")),
-  id: ct({ key: CT_KEY.id }, 4, DATATYPE.integer, unsignedEncoder("ct id", 4, "host")),
+  id: ct({ key: CT_KEY.id }, 4, DATATYPE.integer, unsignedEncoder("ct id", 4, "big")),
   direction: ct(
     { key: CT_KEY.direction },
     1,

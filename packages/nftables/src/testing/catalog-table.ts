@@ -39,6 +39,14 @@ function sets(family: TableFamily): SetState[] {
   ];
   const commonSets: SetState[] = [
     { name: "services", key: ["inet_service"], interval: false, elements: elements("80", "443") },
+    {
+      name: "paths",
+      key: ["iface_index", "iface_index", "ct_id"],
+      interval: false,
+      timeout: true,
+      size: 1024,
+      elements: elements(),
+    },
     { name: "marks", key: ["mark"], interval: false, elements: elements("0x00010000") },
     { name: "names", key: ["ifname"], interval: false, elements: elements("eth0", "cali123456789ab") },
   ];
