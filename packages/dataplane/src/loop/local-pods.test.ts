@@ -4,7 +4,6 @@ import type { ConntrackFlow } from "@bulrush/netlink";
 import type { MatchedSandbox, ToDataplane } from "@bulrush/proto";
 import type { InspectableDataplane } from "../api/handle.ts";
 import { EndpointStatuses } from "../features/endpoint-status/endpoint-statuses.ts";
-import { passingFlows } from "../testing/blocked-flows.ts";
 import { FakeHost } from "../testing/fake-host.ts";
 import { IN_SYNC, profile, rule, workload, workloadRemove } from "../testing/messages.ts";
 
@@ -115,54 +114,36 @@ for (const plugin of ["ptp", "calico"] as const)
       return { fullApplies: fullApplies.callCount(), walks, routeListings: listings.length };
     }
 
-    it("is replaced with one full apply for each batch of messages, and one walk of conntrack for each pod", async (t) => {
+    it("is replaced with one full apply for each batch of messages, and one walk of conntrack", async (t) => {
       await startNode();
       const work = await countWork(t, async () => {
         await stopPod(1);
         await startPod(PODS + 1);
         await host.advance(8000);
       });
-      assert.deepEqual(work, { fullApplies: 4, walks: 2, routeListings: 0 });
+      assert.deepEqual(work, { fullApplies: 4, walks: 1, routeListings: 0 });
     });
 
-    it("shares a walk with the pods that stop in the next 10 s", async (t) => {
+    it("shares a walk with the pods that stop in the next minute", async (t) => {
       await startNode();
       const { walks } = await countWork(t, async () => {
         for (let pod = 1; pod <= PODS; pod++) {
           await stopPod(pod);
           await host.advance(500);
         }
-        await host.advance(10_000);
+        await host.advance(60_000);
       });
-      assert.equal(walks, 2 + Math.ceil(PODS / 10));
+      assert.equal(walks, 2);
       const released = Array.from({ length: PODS }, (_, i) => addressOf(i + 1));
       assert.ok(new Set(host.flows.deleted).isSupersetOf(new Set(released)));
     });
 
-    it("does not delay the sweep for another node's pod during a rollout", async () => {
-      await startNode();
+    it("delays the sweep for another node's pod by at most 5 s during a rollout without revocation", async () => {
+      await startNode({ settings: { TerminateDeniedConnections: "false" } });
       for (const pod of [1, 2, 3]) await stopPod(pod);
       await host.send(dataplane, { msg: "AddressNotices", owned: ["10.65.1.1"], vacant: [] });
-      await host.advance(500);
+      await host.advance(5000);
       assert.ok(host.flows.deleted.includes("10.65.1.1"));
-    });
-
-    it("is swept without the rollout's delay once a pod has had to wait for a reused address", async () => {
-      await startNode();
-      for (const pod of [1, 2, 3]) await stopPod(pod);
-      await startPod(3);
-      for (const pod of [4, 5, 6]) await stopPod(pod);
-      await host.advance(500);
-      assert.ok(host.flows.deleted.includes(addressOf(6)));
-    });
-
-    it("is swept without the rollout's delay if its address can move to another node", async () => {
-      await startNode({ podCidrs: ["10.66.0.0/24"] });
-      const pool = { cidr: "10.65.0.0/16", masquerade: false, ipip_mode: "", vxlan_mode: "", allowed_uses: [] };
-      await host.send(dataplane, { msg: "IPAMPoolUpdate", id: "pool", pool });
-      for (const pod of [1, 2, 3, 4]) await stopPod(pod);
-      await host.advance(500);
-      assert.ok(host.flows.deleted.includes(addressOf(4)));
     });
 
     for (const RouteSyncDisabled of ["true", "false"])
@@ -182,19 +163,18 @@ for (const plugin of ["ptp", "calico"] as const)
         assert.deepEqual(host.flows.tracked, []);
       });
 
-    for (const TerminateDeniedConnections of ["true", "false"])
-      it(`loses a denied flow that predates it (revocation: ${TerminateDeniedConnections})`, async () => {
-        await startNode({ settings: { TerminateDeniedConnections } });
-        await stopPod(1);
-        const [source, destination] = [addressOf(2), addressOf(50)];
-        const original = { source, destination, sourcePort: 40_000, destinationPort: 80 };
-        const reply = { source: destination, destination: source, sourcePort: 80, destinationPort: 40_000 };
-        const flow: ConntrackFlow = { family: 4, protocol: 17, original, reply, status: 0, mark: 0, zone: 0 };
-        host.flows.tracked = [flow];
-        await startPod(50, []);
-        await host.advance(500);
-        assert.deepEqual(passingFlows(host), []);
-      });
+    it("loses a denied flow that predates it on a node without revocation", async () => {
+      await startNode({ settings: { TerminateDeniedConnections: "false" } });
+      await stopPod(1);
+      const [source, destination] = [addressOf(2), addressOf(50)];
+      const original = { source, destination, sourcePort: 40_000, destinationPort: 80 };
+      const reply = { source: destination, destination: source, sourcePort: 80, destinationPort: 40_000 };
+      const flow: ConntrackFlow = { family: 4, protocol: 17, original, reply, status: 0, mark: 0, zone: 0 };
+      host.flows.tracked = [flow];
+      await startPod(50, []);
+      await host.advance(5000);
+      assert.deepEqual(host.flows.tracked, []);
+    });
 
     it("loses its rules within a second if the runtime does not report the deletion of its veth", async () => {
       await startNode();

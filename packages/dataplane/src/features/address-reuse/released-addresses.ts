@@ -40,6 +40,8 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
   readonly #background: BackgroundScan;
   /** The addresses that need a purge if a local workload has them, and whether that must spare open connections. */
   readonly #stale = new Map<string, { readonly sparesConnections: boolean }>();
+  /** The addresses that a new local pod has got since their last release. Their entries may be that pod's own. */
+  readonly #attached = new Set<string>();
   #attempts = 0;
   #blocked: ReadonlySet<string> = new Set();
   #queued: Addresses = new Map();
@@ -65,13 +67,14 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
     } else if (message.msg === "AddressesReleased") {
       const released = new Set(message.addresses);
       for (const address of released) {
+        this.#attached.delete(address);
         this.#used.add(address);
         this.#enqueue(address, "vacant");
       }
       // Neither its route nor its veth announces a pod with a Calico-style interface name if route sync is off. After a
       // direct handover, that pod may already have connections.
       for (const address of message.reassigned) {
-        if (this.#used.has(address) && !this.#stale.has(address))
+        if (this.#used.has(address) && !this.#stale.has(address) && !this.#attached.has(address))
           this.#stale.set(address, { sparesConnections: released.has(address) });
         this.#onOwned(address);
       }
@@ -91,6 +94,7 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
       if (isNew && this.#mayInheritFlows(address)) this.#stale.set(address, { sparesConnections: false });
       // A packet to an address without an owner leaves an entry, through which the pod could answer past its policy.
       else if (isNew && !this.#host.endpoints.allowsUnknownPods) this.#onOwned(address);
+      if (isNew) this.#attached.add(address);
       this.#sweeping.delete(address);
       this.#used.add(address);
     }
@@ -197,24 +201,30 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
     this.#queued = new Map();
     for (const address of this.#localAddresses()) if (addresses.has(address)) addresses.set(address, "owned");
     const withFlows = new Set<string>();
+    let error: unknown;
     counters.conntrackScans++;
     try {
       for (const part of kernel.conntrack.flowsOf([...addresses.keys()])) {
         const judges = !config.TerminateDeniedConnections && part.length > 0;
         const evaluator = judges ? new FlowEvaluator(this.#enforced.inputs()) : undefined;
-        for (const { delete: deleteEntry, flow } of part) {
+        for (const entry of part) {
+          const { flow } = entry;
           const isVacant = endsOf(flow).some((end) => addresses.get(end) === "vacant");
           const isUnwanted =
             (isVacant && !isOpenConnection(flow)) ||
             (!isPickedUp(flow) && evaluator?.evaluate(flow).verdict === "deny");
-          if (isUnwanted) deleteEntry();
+          if (isUnwanted) error = tryDelete(entry) ?? error;
           else for (const end of endsOf(flow)) withFlows.add(end);
         }
         yield;
       }
+    } catch (cause) {
+      error = cause;
+    }
+    if (error === undefined) {
       for (const [address, state] of addresses)
         if (state === "vacant" && !withFlows.has(address)) this.#used.delete(address);
-    } catch (error) {
+    } else {
       log("warn", "Failed to delete the conntrack entries of released addresses; will retry", {
         error: messageOf(error),
       });
