@@ -162,7 +162,7 @@ export const CATALOG_MATCHES: readonly CatalogEntry[] = [
     "ct original ip6 saddr fd00::/64",
     "ct load 21 1 tuple 0; cmp eq 1 0xfd00000000000000",
   ),
-  entry(IPS, [is(ct("id"), value(7))], "ct id 7", "ct load 23 1; cmp eq 1 0x00000007"),
+  entry(IPS, [is(ct("id"), value(7))], "ct id 0x7", "ct load 23 1; cmp eq 1 0x00000007"),
   entry(
     IPS,
     [is({ kind: "concat", parts: [meta("iif"), meta("oif"), ct("id")] }, set("paths"))],
