@@ -58,7 +58,7 @@ test("programs policy into the kernel, then acknowledges the sequence number", a
   await rig.agent.stop();
 });
 
-test("leaves the rules in place on stop, and writes nothing after a restart with unchanged policy", async () => {
+test("leaves the rules in place on stop, and only renews the verdict cache after a restart with unchanged policy", async () => {
   const kernel = new FakeKernel();
   const first = agentRig({}, kernel.start);
   await first.sync(contents());
@@ -72,7 +72,7 @@ test("leaves the rules in place on stop, and writes nothing after a restart with
   await second.sync(contents());
   await second.source.onSequence(1);
   await run(second, 1000);
-  assert.deepEqual([kernel.nft.transactions.length, second.acks], [before, [1]]);
+  assert.deepEqual([kernel.nft.transactions.length, second.acks], [before + 1, [1]]);
   await second.agent.stop();
 });
 

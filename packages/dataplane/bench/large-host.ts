@@ -40,7 +40,7 @@ export async function largeHost({ print, quick }: BenchOptions): Promise<void> {
   await host.stop();
   const restarted = new Host();
   const restart = await measureTime(() => restarted.start(messages));
-  if (restarted.transactions > 0) throw new Error("The restart wrote to nftables although nothing changed");
+  if (restarted.transactions > 1) throw new Error("The restart did more than renew the verdict cache");
   print({ ...base, metric: "restart, no change", value: digits(restart.cpuMs), unit: "ms CPU" });
   const refreshes: Timing[] = [];
   for (let i = 0; i < 5; i++) refreshes.push(await measureTime(() => restarted.readBack()));

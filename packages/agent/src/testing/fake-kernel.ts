@@ -41,10 +41,11 @@ export class FakeKernel {
       }),
     );
 
-  /** Returns the sorted elements of all sets in the IPv4 table. */
+  /** Returns the sorted elements of the IPv4 table's sets, apart from those of the connection recheck. */
   members(): string[] {
     const table = this.nft.readTable("ip", "calico");
-    return [...(table?.sets.values() ?? [])].flatMap((set) => [...set.elements]).toSorted();
+    const sets = [...(table?.sets.values() ?? [])].filter(({ name }) => !name.startsWith("conn-"));
+    return sets.flatMap((set) => [...set.elements]).toSorted();
   }
 
   /** Returns the sorted names of the IPv4 table's chains whose name contains `text`. */

@@ -204,7 +204,7 @@ kernelTests(import.meta.filename, () => {
     assert.equal(await lab.connect("a", "10.65.0.4", 80), "timeout");
   });
 
-  it("preserves a connection across a restart and writes nothing when nothing changed", async () => {
+  it("preserves a connection across a restart and only renews the verdict cache when nothing changed", async () => {
     await send(
       ipSet("s:a", "NET", `${A}/32`),
       policy(P, [rule("allow", { src_ip_set_ids: ["s:a"] })]),
@@ -224,7 +224,7 @@ kernelTests(import.meta.filename, () => {
       pod("b", inbound(P)),
       IN_SYNC,
     );
-    assert.equal(running.kernel.nft.generation(), generation);
+    assert.equal(running.kernel.nft.generation(), generation + 1);
     assert.equal(await echo("three"), "three");
     assert.equal(await lab.connect("ext", B, 80), "timeout");
     await send(profile("shut", [], []));

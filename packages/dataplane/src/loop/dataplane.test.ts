@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
 import type { DataplaneHandle } from "../api/handle.ts";
+import { isCacheRenewal } from "../testing/cache-renewal.ts";
 import type { FakeHost } from "../testing/fake-host.ts";
 import { IN_SYNC, ipSet, ipSetDelta } from "../testing/messages.ts";
 import {
@@ -19,7 +20,8 @@ describe("createDataplane()", () => {
   let dataplane: DataplaneHandle;
 
   const writes = (): number => host.nft.transactions.length;
-  const kinds = (): string[] => host.nft.transactions.at(-1)?.operations.map(({ kind }) => kind) ?? [];
+  const kinds = (index = -1): string[] => host.nft.transactions.at(index)?.operations.map(({ kind }) => kind) ?? [];
+  const renewalsSince = (start: number) => host.nft.transactions.slice(start).map(isCacheRenewal);
 
   beforeEach(() => {
     host = singlePodHost();
@@ -48,8 +50,7 @@ describe("createDataplane()", () => {
         operation.kind === "add-rule" ? operation.table.family : [],
       );
       assert.deepEqual([...new Set(families)].slice(0, 2), ["ip", "ip6"]);
-      const later = new Set(remaining.flatMap(({ operations }) => operations.map(({ table }) => table.name)));
-      assert.deepEqual([...later], ["calico-blocklist"], "later transactions belong only to the flow recheck");
+      assert.deepEqual(remaining.map(isCacheRenewal), [true]);
       assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
       assert.deepEqual(host.routes.listing(), [
         "10.65.0.7/32 dev calia proto 3 metric 1024",
@@ -105,6 +106,8 @@ describe("createDataplane()", () => {
 
     it("acknowledges a mark immediately when no changes are pending", async () => {
       await host.send(dataplane, ...INITIAL_MESSAGES);
+      // A second apply lists the connections that conntrack picked up while the first rules were written.
+      await host.advance(100);
       dataplane.mark(7);
       await host.settle();
       assert.deepEqual(host.applied, [7]);
@@ -168,11 +171,11 @@ describe("createDataplane()", () => {
       assert.equal(host.clock.pending, 0);
     });
 
-    it("writes nothing on restart when nothing changed", async () => {
-      const before = [writes(), host.nft.generation(), host.routes.writes.length];
+    it("only renews the verdict cache on restart when nothing changed", async () => {
+      const before = { writes: writes(), routes: host.routes.writes.length };
       dataplane = host.start();
       await host.send(dataplane, ...INITIAL_MESSAGES);
-      assert.deepEqual([writes(), host.nft.generation(), host.routes.writes.length], before);
+      assert.deepEqual([renewalsSince(before.writes), host.routes.writes.length], [[true], before.routes]);
       assert.equal(host.status?.phase, "in-sync");
     });
 
@@ -183,8 +186,8 @@ describe("createDataplane()", () => {
       await host.advance(20_000);
       assert.equal(writes(), before);
       await host.send(dataplane, PROFILE, POD, IN_SYNC);
-      assert.equal(writes(), before + 1);
-      assert.deepEqual(kinds(), ["add-elements"]);
+      assert.deepEqual(renewalsSince(before), [false, true]);
+      assert.deepEqual(kinds(before), ["add-elements"]);
     });
 
     it("retries a failed initial read before writing anything", async () => {
@@ -192,8 +195,9 @@ describe("createDataplane()", () => {
       host.nft.failReads(readError(), 2);
       dataplane = host.start();
       await host.send(dataplane, ...INITIAL_MESSAGES);
-      await host.advance(100);
       assert.equal(writes(), before);
+      await host.advance(100);
+      assert.deepEqual(renewalsSince(before), [true]);
       assert.equal(host.status?.phase, "in-sync");
     });
   });

@@ -102,7 +102,13 @@ describe("drift caused by another process", () => {
     assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
     const [reactivation] = host.nft.transactions.slice(before);
     const tableOperations = reactivation?.operations.filter(({ table }) => table.name === CALICO.name);
-    assert.deepEqual(tableOperations, [{ kind: "add-table", table: CALICO, dormant: false }]);
+    // The sets that rules write have missed the packets of the dormant time.
+    const written = [...(host.table()?.sets.values() ?? [])].filter(({ timeout }) => timeout);
+    const flushes = written.map(({ name }) => ({ kind: "flush-set", table: CALICO, set: name }));
+    assert.deepEqual(
+      new Set(tableOperations),
+      new Set([...flushes, { kind: "add-table", table: CALICO, dormant: false }]),
+    );
     assert.deepEqual(
       (await dataplane.inspect()).repairs[0]?.items.map(({ kind, name, state }) => [kind, name, state]),
       [

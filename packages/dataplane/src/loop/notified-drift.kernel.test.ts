@@ -145,9 +145,13 @@ kernelTests(import.meta.filename, () => {
       assert.deepEqual(tunnelState(), expected);
     });
 
+  /** Lists the tables without the elements that packets have added, which no repair can restore. */
   const ruleset = (): string =>
     ["ip", "ip6"]
-      .flatMap((family) => lab.run(`nft --stateless list table ${family} calico`).split("\n"))
+      .map((family) => lab.run(`nft --stateless list table ${family} calico`))
+      .flatMap((listing) =>
+        listing.replaceAll(/(?<=flags dynamic,timeout\n)\s*elements = \{[^}]*\}\n/g, "").split("\n"),
+      )
       .sort()
       .join("\n");
 

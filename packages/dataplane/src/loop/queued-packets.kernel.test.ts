@@ -3,13 +3,12 @@ import { execSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { test, type TestContext } from "node:test";
 import { closing, systemClock } from "@bulrush/base";
-import { type ConntrackFlow, openPacketQueue, type QueuedPacket } from "@bulrush/netlink";
+import { openPacketQueue, type QueuedPacket } from "@bulrush/netlink";
 import { openNftConnection, Transaction } from "@bulrush/nftables";
 import { kernelTests, waitFor } from "@bulrush/testkit";
 import { queueStatement } from "../config/kernel-features.ts";
 import { zeroCounters } from "../api/status.ts";
 import { countQueueLosses } from "../core/queue-losses.ts";
-import { FlowBlocklist } from "../features/flow-recheck/flow-blocklist.ts";
 import { rule } from "../features/policy/render/layer.ts";
 import { address, established, inSet, isPort, isProtocol } from "../features/policy/render/statements.ts";
 import { blockWorkloads } from "../features/policy/startup-block.ts";
@@ -132,22 +131,14 @@ kernelTests(import.meta.filename, () => {
     assert.deepEqual([counters.applyFailures, programmer.inspect()], [0, []]);
   });
 
-  test("a queued packet survives the blocklist's adoption and expiry", options, async (t) => {
-    const { nft } = await holdPacket(t);
-    // Like the policy table, this rule keeps conntrack in use.
-    shell("nft add rule ip test input ct state new");
-    const tuple = { source: "10.0.0.1", destination: "10.0.0.2", sourcePort: 1, destinationPort: 2 };
-    const flow: ConntrackFlow = { family: 4, protocol: 17, original: tuple, reply: tuple, status: 0, mark: 0, zone: 0 };
-    for (const nowMs of [0, 1000, 120_000]) {
-      const blocklist = new FlowBlocklist();
-      const now = { monotonicMs: nowMs, unixMs: nowMs };
-      blocklist.adopt(nft, now);
-      if (nowMs === 0) blocklist.add({ flow, delete: () => false }, nowMs);
-      blocklist.expire(nowMs);
-      blocklist.write(nft, now);
-      assertHeld(`the write at ${nowMs} ms`);
-    }
-    assert.equal(nft.setElements("ip", "calico-blocklist", "blocked-flows")?.size ?? 0, 0);
+  test("a queued packet survives the cleanup of the blocklist that 0.4.0 left", options, async (t) => {
+    await holdPacket(t);
+    shell("nft 'table ip calico-blocklist { chain c { type filter hook forward priority 0; ct mark 1 drop; }; }'");
+    const dataplane = startKernelDataplane();
+    t.after(() => dataplane.stop());
+    await dataplane.send(IN_SYNC);
+    assert.doesNotMatch(shell("nft list table ip calico-blocklist"), /drop/);
+    assertHeld("the cleanup");
   });
 
   test("a packet that is lost to another program's removal of a hook is counted", options, async (t) => {

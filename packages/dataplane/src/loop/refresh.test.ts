@@ -27,7 +27,8 @@ describe("periodic refresh", () => {
     const before = writes();
     const reads = host.nft.reads;
     await refresh();
-    assert.equal(host.nft.reads, reads + 7);
+    // Two of the reads look for the blocklists that an agent of 0.4.0 may have left.
+    assert.equal(host.nft.reads, reads + 9);
     assert.equal(writes(), before);
     assert.deepEqual(host.status?.counters.drift, {
       chain: 0,
@@ -63,6 +64,7 @@ describe("periodic refresh", () => {
     host.nft.edit((transaction) =>
       transaction
         .flushChain(CALICO, "filter-cali-pi-np/default/p")
+        .flushChain(CALICO, "conn-cali-pi-np/default/p")
         .deleteSet(CALICO, "cali40s-web")
         .addSet(CALICO, { name: "cali40s-web", key: ["inet_service"], interval: false }),
     );

@@ -38,7 +38,7 @@ function defineTests(): void {
   for (const file of readdirSync(FOLDER).filter((name) => name.endsWith(".txt"))) {
     const transcript = readFileSync(new URL(file, FOLDER), "utf8");
     const skip = transcript.includes("dscp set") && skipWithoutDscp();
-    it(`a restart writes nothing with the rules of ${file}`, { skip }, async () => {
+    it(`a restart only renews the verdict cache with the rules of ${file}`, { skip }, async (t) => {
       const { messages, settings } = transcriptInput(transcript);
       const rawSettings = Object.fromEntries(settings);
       const first = await run(rawSettings, messages);
@@ -46,10 +46,12 @@ function defineTests(): void {
       const generation = first.kernel.nft.generation();
       await first.stop();
       const second = await run(rawSettings, messages);
+      t.after(() => second.stop());
       assert.ok((written[0] ?? 0) > 0);
-      assert.deepEqual(new Set(counters(second)), new Set([0]));
-      assert.equal(second.kernel.nft.generation(), generation);
-      await second.stop();
+      const renewals = second.kernel.nft.readTable("ip", "calico")?.sets.has("conn-allowed") ? 1 : 0;
+      const [transactions, ...others] = counters(second);
+      assert.deepEqual([transactions, new Set(others)], [renewals, new Set([0])]);
+      assert.equal(second.kernel.nft.generation(), generation + renewals);
     });
   }
 }

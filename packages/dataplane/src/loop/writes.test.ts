@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
 import type { DataplaneHandle } from "../api/handle.ts";
+import { isCacheRenewal } from "../testing/cache-renewal.ts";
 import type { FakeHost } from "../testing/fake-host.ts";
 import { ipSet, ipSetDelta, workload, workloadRemove } from "../testing/messages.ts";
 import {
@@ -41,7 +42,13 @@ describe("nftables writes", () => {
 
   it("writes only the changed members of an IP set", async () => {
     await host.send(dataplane, ipSetDelta("s:web", ["10.65.0.8/32"], ["10.65.0.2/32"]));
-    assert.deepEqual(kinds(), ["delete-elements", "add-elements"]);
+    const written = host.nft.transactions.at(-1) ?? assert.fail();
+    const [, rest] = written.partition(({ kind }) => kind.endsWith("-elements"));
+    assert.deepEqual(
+      kinds().filter((kind) => kind.endsWith("-elements")),
+      ["delete-elements", "add-elements"],
+    );
+    assert.ok(isCacheRenewal(rest));
     assert.deepEqual([...(host.table()?.sets.get("cali40s-web")?.elements ?? [])], ["10.65.0.8"]);
   });
 
@@ -62,7 +69,9 @@ describe("nftables writes", () => {
 
   it("removes a policy's chain and sets once unused, and an endpoint's state when it is deleted", async () => {
     await host.send(dataplane, workload("a", { profile_ids: ["kns.default"] }));
-    assert.deepEqual([...(host.table()?.sets.keys() ?? [])].sort(), ["cali-tunnel-hosts", "cali-tunnel-nodes"]);
+    const sets = [...(host.table()?.sets.keys() ?? [])].filter((name) => !name.startsWith("conn-"));
+    assert.deepEqual(sets.sort(), ["cali-foreign-interfaces", "cali-tunnel-hosts", "cali-tunnel-nodes"]);
+    assert.equal(host.table()?.chains.has("conn-cali-pi-np/default/p"), false);
     assert.equal(host.table()?.chains.has("filter-cali-pi-np/default/p"), false);
     await host.send(dataplane, workloadRemove("a"));
     await host.advance(100);
@@ -77,8 +86,8 @@ describe("nftables writes", () => {
     await host.advance(200);
     const rebuild = host.nft.transactions.slice(before);
     // Four transactions build and activate the standby table, and deactivate and empty the main table. Four more do the
-    // reverse. table-swap.test.ts checks each step.
-    assert.equal(rebuild.length, 8);
+    // reverse. table-swap.test.ts checks each step. The last one renews the verdict cache.
+    assert.deepEqual(rebuild.map(isCacheRenewal), [...Array(8).fill(false), true]);
     assert.ok(rebuild[4]?.operations.some(({ kind }) => kind === "add-map-elements"));
     assert.deepEqual(host.fatal, []);
     assert.equal(host.rulesetDiff([...INITIAL_MESSAGES, ipSetDelta("s:web", ["10.65.0.8/32"])]), "");

@@ -172,12 +172,12 @@ export function cniSuite(plugin: "ptp" | "bridge"): void {
       await dataplane.send(...pods);
     });
 
-    void test("writes nothing and keeps connections when the agent restarts", async () => {
+    void test("only renews the verdict cache and keeps connections when the agent restarts", async () => {
       const echo = await lab.openConnection("a", "10.96.0.1", 80);
       const generation = dataplane.kernel.nft.generation();
       await dataplane.stop();
       dataplane = await startCniDataplane(...pods);
-      assert.equal(dataplane.kernel.nft.generation(), generation);
+      assert.equal(dataplane.kernel.nft.generation(), generation + 1);
       assert.equal(await echo("alive"), "alive");
     });
 

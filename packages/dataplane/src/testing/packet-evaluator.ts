@@ -56,6 +56,8 @@ type ChainResult = Outcome | "end";
 
 /** Maximum chain jump depth. The kernel rejects loops, so this limit only guards against a bug in the renderer. */
 const MAX_DEPTH = 32;
+/** From RFC 9293, section 3.1. */
+const TCP = { protocol: 6, flagsOffset: 13, syn: 0x02 } as const;
 
 /** A packet under evaluation, its current mark and priority, and the fields of its {@link Trace} so far. */
 interface Walk {
@@ -235,7 +237,8 @@ export class PacketEvaluator {
         // A connection starts without a conntrack mark.
         return operand.key === "mark" ? 0 : packet.destination;
       case "raw":
-        return undefined;
+        // The first packet of a TCP connection is a SYN.
+        return packet.protocol === TCP.protocol && operand.offset === TCP.flagsOffset ? TCP.syn : undefined;
       case "constant":
         return operand.value.toString(16).padStart(8, "0");
       case "concat": {

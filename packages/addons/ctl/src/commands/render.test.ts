@@ -20,8 +20,8 @@ test("render prints both tables with the host's own pods, policies and sets", as
 
 test("render applies agent settings from --set", async () => {
   const argv = ["debug", "render", "-f", SHOP, "--hostname", "node-2"];
-  assert.doesNotMatch((await runCli(argv)).out, /\breject with\b/);
-  assert.match((await runCli([...argv, "--set", "NftablesFilterDenyAction=REJECT"])).out, /\breject with\b/);
+  assert.doesNotMatch((await runCli(argv)).out, /\breject with icmp/);
+  assert.match((await runCli([...argv, "--set", "NftablesFilterDenyAction=REJECT"])).out, /\breject with icmp/);
   const bad = await runCli([...argv, "--set", "NftablesFilterDenyAction"]);
   assert.equal(bad.code, 2);
   assert.match(bad.err, /is not NAME=VALUE/);

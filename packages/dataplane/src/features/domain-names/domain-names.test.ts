@@ -7,6 +7,7 @@ import { DesiredTable } from "../../kernel/nftables/desired-table.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
 import { IN_SYNC, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
 import { dropAs, dropChain } from "../policy/render/named-drop.ts";
+import { DOMAIN_SET } from "../policy/render/rule/domain-match.ts";
 import { equals, meta } from "../policy/render/statements.ts";
 import { cnameTargets, parseAnswer, parseQuestion } from "./dns-message.ts";
 import { StartTimeFairQueue } from "./fair-queue.ts";
@@ -215,7 +216,7 @@ test("a kernel that cannot queue is reported while a rule selects a pod, and the
   );
   assert.deepEqual(problems(), ["DomainNamesUnavailable"]);
   assert.equal(host.nft.readTable("inet", "calico-dns"), undefined);
-  assert.equal(host.nft.timeoutSets("ip", "calico").length, 1);
+  assert.partialDeepStrictEqual(host.table()?.sets.get(DOMAIN_SET), { timeout: true, elements: new Set() });
   await host.send(dataplane, workload("a", { ipv4_nets: ["10.65.0.7/32"] }));
   await host.advance(1000);
   assert.deepEqual(problems(), []);

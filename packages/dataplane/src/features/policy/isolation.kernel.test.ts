@@ -87,7 +87,7 @@ function defineTests(): void {
     running = startKernelDataplane(SETTINGS);
     await running.send(large, policy(OTHER, [], ALLOW), pod("a", TENANT), pod("b", OTHER), IN_SYNC);
     assert.deepEqual(rejected(), []);
-    assert.equal(running.status()?.counters.nftTransactions, 0);
+    assert.equal(running.status()?.counters.nftTransactions, 1, "Only the verdict cache is renewed");
   });
 
   it("fails only the policy whose IP set the kernel rejects, and recovers", async () => {

@@ -95,6 +95,8 @@ describe("the policy guards beside another pod network", () => {
   it("count whatever they drop with a policy, and let the packet continue", () => {
     const dropped = namesIn(dropsIn(rulesAfter([])), DROPPED);
     dropped.delete("loopback-destination");
+    // Revocation is not a guard, and has no rules without a policy.
+    dropped.delete("revoked-connection");
     const rules = rulesAfter([NO_POLICY]);
     assert.deepEqual(namesIn(rules, / jump cali-count-(\S+)/), dropped);
     // That guard needs an uplink, which only the kernel tests have.

@@ -9,7 +9,6 @@ import { planSync } from "./keep-hooks.ts";
 const SOURCES = new URL("../../", import.meta.url);
 /** The modules that may plan the deletion of a chain or table, with the reason. All others use keep-hooks.ts. */
 const EXEMPT = {
-  "features/flow-recheck/blocklist-table.ts": "deletes its table only if that has no base chains or is damaged",
   "features/iptables/accept-rules.ts": "deletes only regular chains",
   "features/iptables/felix-rules.ts": "takeover",
   "features/policy/startup-block.ts": "only on a kernel that cannot enforce policy",

@@ -54,7 +54,6 @@ describe("an on-demand table", () => {
       signal,
       tables: [new DesiredTable("ip", "policy"), table],
       counters: zeroCounters(),
-      enforcesPolicy: (candidate) => candidate !== table,
       log: () => undefined,
     });
   };

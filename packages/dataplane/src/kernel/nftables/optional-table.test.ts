@@ -29,7 +29,7 @@ describe("a table that the kernel rejects", () => {
     let remaining = times;
     host.nft.run = (transaction: Transaction, options): void => {
       const failures = transaction.operations.flatMap((operation, index): NftFailure[] =>
-        remaining > 0 && families.includes(operation.table.family) && operation.table.name !== "calico-blocklist"
+        remaining > 0 && families.includes(operation.table.family)
           ? [{ index, operation: describeOperation(operation), errno: 1, errnoName }]
           : [],
       );

@@ -72,8 +72,8 @@ describe("splitTransaction()", () => {
 });
 
 it("createDataplane() splits a transaction that exceeds the socket buffer", async () => {
-  // The buffer must hold the atomic part: the base chains and both dispatch maps.
-  const host = new FakeHost({ maxTransactionBytes: 80_000 });
+  // The buffer must hold the atomic part: the base chains, and both dispatch maps of the filter and the recheck.
+  const host = new FakeHost({ maxTransactionBytes: 160_000 });
   const policies = Array.from({ length: 200 }, (_, i) => policyId(`gnp/p${i}`));
   const messages = [
     ipSet("s:big", "NET", ...addresses(10_000).map((address) => `${address}/32`)),

@@ -43,6 +43,7 @@ describe("a table rebuild", () => {
     host.nft.edit((transaction) =>
       transaction
         .flushChain(CALICO, "filter-cali-pi-np/default/p")
+        .flushChain(CALICO, "conn-cali-pi-np/default/p")
         .deleteSet(CALICO, "cali40s-web-net")
         .addSet(CALICO, { name: "cali40s-web-net", key: ["inet_service"], interval: false }),
     );
@@ -61,8 +62,7 @@ describe("a table rebuild", () => {
     const run = host.nft.run.bind(host.nft);
     host.nft.run = (transaction, options) => {
       run(transaction, options);
-      // Ignore writes to calico-blocklist. That table only blocks terminated flows and has no policy rules.
-      if (transaction.operations.some(({ table }) => table.name !== "calico-blocklist")) history.push(activeTables());
+      history.push(activeTables());
     };
   });
 
@@ -77,6 +77,8 @@ describe("a table rebuild", () => {
       "ip calico-standby, ip6 calico-standby",
       "ip calico+calico-standby, ip6 calico+calico-standby",
       "ip calico, ip6 calico",
+      "ip calico, ip6 calico",
+      // The renewal of the verdict cache.
       "ip calico, ip6 calico",
     ]);
     assertRebuilt();

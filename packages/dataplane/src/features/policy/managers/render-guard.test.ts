@@ -13,6 +13,9 @@ import { RulesetManagers } from "./ruleset-managers.ts";
 
 const BAD = policyId("np/default/bad");
 const FALLBACK = 'counter goto cali-drop-failed-rules comment "Failed to render rules"';
+/** The recheck only marks a denied connection, which then gets its grace period. */
+const DENIED = testConfig().marks.accept + testConfig().marks.drop;
+const RECHECK_FALLBACK = `meta mark set meta mark | 0x${DENIED.toString(16).padStart(8, "0")} return`;
 const VICTIM = workload("b", { profile_ids: ["kns.default"], tiers: [tier("default", [BAD])] });
 
 describe("guarded chains", () => {
@@ -45,8 +48,13 @@ describe("guarded chains", () => {
   const invalid = (fields: Partial<DataplaneRule>) => policy(BAD, [rule("deny", fields), rule("allow")]);
   const limited = (control: string, value: number) =>
     workload("b", { ...VICTIM.endpoint, qos_controls: { [control]: value } });
-  const inPolicy = { good: valid, object: "policy np/default/bad", chain: /cali-pi-.*bad/ };
-  const inEndpoint = { object: "workload endpoint default/b eth0", chain: /calib$/ };
+  const inPolicy = {
+    good: valid,
+    object: "policy np/default/bad",
+    chain: /cali-pi-.*bad/,
+    recheck: [[RECHECK_FALLBACK], [RECHECK_FALLBACK]],
+  };
+  const inEndpoint = { object: "workload endpoint default/b eth0", chain: /calib$/, recheck: [] };
   const CASES = [
     { fault: "an invalid CIDR", ...inPolicy, bad: invalid({ src_net: ["10.0.0.0/33"] }) },
     { fault: "an unknown IP set", ...inPolicy, bad: invalid({ src_ip_set_ids: ["s:unknown"] }) },
@@ -75,17 +83,18 @@ describe("guarded chains", () => {
       bad: limited("ingressMaxConnections", 2 ** 32),
     },
   ];
-  for (const { bad, chain, fault, good, object } of CASES)
+  for (const { bad, chain, fault, good, object, recheck } of CASES)
     it(`drops only the traffic of an object with ${fault}, reports it, and recovers`, () => {
       const { render, reported } = setUp();
       const before = render(...INITIAL_MESSAGES, valid, VICTIM, good);
       const changed = [...render(bad)].filter(
         ([name, rules]) => !name.endsWith("cali-drop-failed-rules") && !isDeepStrictEqual(rules, before.get(name)),
       );
-      assert.deepEqual(
-        changed.map(([, rules]) => rules),
-        [[FALLBACK], [FALLBACK]],
-      );
+      const rulesIn = (layer: string) =>
+        changed.filter(([name]) => name.includes(` ${layer}-`)).map(([, rules]) => rules);
+      assert.deepEqual(rulesIn("filter"), [[FALLBACK], [FALLBACK]]);
+      assert.deepEqual(rulesIn("conn"), recheck);
+      assert.equal(changed.length, 2 + recheck.length);
       for (const [name] of changed) assert.match(name, chain);
       assert.deepEqual(render(good), before);
       assert.deepEqual(reported, [object]);
@@ -95,7 +104,7 @@ describe("guarded chains", () => {
     const { render, reported } = setUp();
     const chains = render(...INITIAL_MESSAGES, policy(BAD, [rule("allow", { src_net: ["10.0.0.0/33"] })]), VICTIM);
     const failed = [...chains].flatMap(([name, rules]) => (inPolicy.chain.test(name) ? [rules] : []));
-    assert.deepEqual([failed, reported], [[[], []], [inPolicy.object]]);
+    assert.deepEqual([failed, reported], [[[], [], [], []], [inPolicy.object]]);
   });
 
   it("keeps a host endpoint's failsafe ports open", () => {

@@ -8,6 +8,8 @@ import { renderRuleset } from "../render-ruleset.ts";
 
 /** The expected base chains of each IP family when every hook is in use. */
 const BASE_CHAINS: Readonly<Record<string, Omit<BaseChain, "policy">>> = {
+  // The agent's lease messages end before conntrack and other programs' rules see them.
+  "conn-LEASE": { type: "filter", hook: "output", priority: -440 },
   "raw-PREROUTING": { type: "filter", hook: "prerouting", priority: -300 },
   "raw-OUTPUT": { type: "filter", hook: "output", priority: -300 },
   "mangle-PREROUTING": { type: "filter", hook: "prerouting", priority: -150 },
@@ -53,6 +55,7 @@ describe("the base chains", () => {
 
   it("use no output policy, mangle or NAT on a host with only plain workloads", () =>
     assert.deepEqual(Object.keys(baseChains([workload("a")], "ip calico")).sort(), [
+      "conn-LEASE",
       "filter-FORWARD",
       "filter-INPUT",
       "filter-INPUT-EARLY",

@@ -8,6 +8,7 @@ import { ruleKey } from "@bulrush/nftables";
 import type { DataplaneRule } from "@bulrush/proto";
 import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
 import { rule } from "../../../../testing/messages.ts";
+import { packetFields } from "../packet-fields.ts";
 import { renderRules, type RuleRenderContext } from "./render-rule.ts";
 import { ruleMatch } from "./rule-match.ts";
 import { testConfig } from "../../../../testing/config.ts";
@@ -18,7 +19,7 @@ function context(family: Family): RuleRenderContext {
   const owner = { kind: "profile", name: "p" } as const;
   // IP set IDs that start with "two" resolve to a hash set and an interval set, and other IDs to a single set.
   const sets = (id: string): { names: string[] } => ({ names: id.startsWith("two") ? [id, `${id}-net`] : [id] });
-  return { layer: "filter", direction: "ingress", family, config, sets, owner };
+  return { layer: "filter", direction: "ingress", fields: packetFields("headers", family), config, sets, owner };
 }
 
 const RULES = IS_LONG ? 50_000 : 1000;
@@ -104,5 +105,5 @@ const icmpCases: readonly [
 ];
 for (const [title, fields, family, groups] of icmpCases)
   it(`ruleMatch() returns ${groups === undefined ? "no match" : `${groups} OR groups`} for ${title} in IPv${family}`, () => {
-    assert.equal(ruleMatch(rule("allow", fields), family, context(family).sets)?.groups.length, groups);
+    assert.equal(ruleMatch(rule("allow", fields), context(family))?.groups.length, groups);
   });
