@@ -20,6 +20,7 @@ import { RulesetManagers } from "../src/features/policy/managers/ruleset-manager
 import { renderRuleset } from "../src/features/policy/render-ruleset.ts";
 import { openHostKernel } from "../src/kernel/host-kernel.ts";
 import { Interfaces } from "../src/kernel/interfaces.ts";
+import { probeKernel } from "../src/kernel/nftables/probe.ts";
 import { RulesetProgrammer } from "../src/kernel/nftables/ruleset-programmer.ts";
 import { createDataplane } from "../src/loop/dataplane.ts";
 import { testConfig } from "../src/testing/config.ts";
@@ -51,7 +52,8 @@ export class RulesetHarness {
   readonly #programmer: RulesetProgrammer;
 
   constructor() {
-    const config = IPV4_ONLY;
+    // In a user namespace, the kernel refuses the rules that modify packets.
+    const config = { ...IPV4_ONLY, missingFeatures: probeKernel(this.nft) };
     this.#managers = new RulesetManagers({
       config,
       endpoints: this.#endpoints,

@@ -206,10 +206,10 @@ kernelTests(import.meta.filename, () => {
       kind: Parameters<typeof policy>[3],
       chains: readonly string[],
     ])[] = [
-      [{ tiers: both }, {}, ["filter-cali-pi", "filter-cali-po", "mangle-cali-po"]],
-      [{ untracked_tiers: both }, { untracked: true }, ["raw-cali-pi", "raw-cali-po"]],
-      [{ pre_dnat_tiers: [tier("default", [Q], [], "Pass")] }, { pre_dnat: true }, ["mangle-cali-pi"]],
-      [{ forward_tiers: both }, {}, ["filter-cali-pi", "filter-cali-po"]],
+      [{ tiers: both }, {}, ["conn-cali-pi", "conn-cali-po", "filter-cali-pi", "filter-cali-po", "mangle-cali-po"]],
+      [{ untracked_tiers: both }, { untracked: true }, ["conn-cali-pi", "conn-cali-po", "raw-cali-pi", "raw-cali-po"]],
+      [{ pre_dnat_tiers: [tier("default", [Q], [], "Pass")] }, { pre_dnat: true }, ["conn-cali-pi", "mangle-cali-pi"]],
+      [{ forward_tiers: both }, {}, ["conn-cali-pi", "conn-cali-po", "filter-cali-pi", "filter-cali-po"]],
     ];
     for (const [fields, kind, expected] of [...kinds, ...kinds]) {
       await dataplane.send(policy(Q, rules, rules, kind), hostEndpoint("eth0", { name: "eth0", ...fields }));

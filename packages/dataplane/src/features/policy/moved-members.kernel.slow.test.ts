@@ -10,6 +10,7 @@ import { ApplyContext } from "../../core/reconciler.ts";
 import { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 import { openHostKernel } from "../../kernel/host-kernel.ts";
 import { Interfaces } from "../../kernel/interfaces.ts";
+import { probeKernel } from "../../kernel/nftables/probe.ts";
 import { RulesetProgrammer } from "../../kernel/nftables/ruleset-programmer.ts";
 import { testConfig } from "../../testing/config.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
@@ -64,7 +65,8 @@ kernelTests(import.meta.filename, () => {
       lab.run(`ip neigh replace ${address} lladdr ${lab.macOf(name ?? "")} dev cali${name} nud permanent`);
     }
     nft = openNftConnection();
-    const config = testConfig();
+    // In a user namespace, the kernel refuses the rules that modify packets.
+    const config = { ...testConfig(), missingFeatures: probeKernel(nft) };
     const interfaces = new Interfaces();
     managers = new RulesetManagers({ config, endpoints, interfaces, log: () => assert.fail("invalid IP set member") });
     programmer = new RulesetProgrammer({
