@@ -11,7 +11,7 @@ export class FakeFlows implements FlowAccess {
   readonly deleted: string[] = [];
   /** Snapshot of the routing table at each `flowsOf` call. */
   readonly routesAtDeletion: (readonly string[])[] = [];
-  /** Address for which `flowsOf` fails, or "*" to make `addresses` and `entriesWhere` fail. */
+  /** Address for which `flowsOf` fails, or "*" to make `addresses` and `forEachFlow` fail. */
   failing: string | undefined;
   readonly #routes: FakeRoutes;
 
@@ -35,13 +35,9 @@ export class FakeFlows implements FlowAccess {
   }
 
   forEachFlow(visit: (flow: ConntrackFlow) => void, markMask = 0): void {
-    for (const flow of this.tracked) if ((~flow.mark & markMask) === 0) visit(flow);
-  }
-
-  entriesWhere(matches: (flow: ConntrackFlow) => boolean): FlowEntry[] {
     this.dumpCount++;
     if (this.failing === "*") throw new Error("EBUSY");
-    return this.tracked.filter(matches).map((flow) => this.#entryOf(flow));
+    for (const flow of this.tracked) if ((~flow.mark & markMask) === 0) visit(flow);
   }
 
   #entryOf(flow: ConntrackFlow): FlowEntry {

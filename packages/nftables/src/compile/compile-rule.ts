@@ -35,7 +35,7 @@ const IS_UDP = {
 } as const;
 /** From RFC 9293, section 3.1. */
 const TCP_RST = 4;
-const TCP_CHECKSUM_OFFSET = 16;
+const TCP_OFFSET = { flags: 13, checksum: 16, urgent: 18 } as const;
 const UNIT_SECONDS = { second: 1, minute: 60, hour: 3600, day: 86400 } as const;
 const LOG_LEVEL = { warn: 4, info: 6 } as const;
 /** Maximum log prefix length: NF_LOG_PREFIXLEN minus the terminating NUL. */
@@ -200,14 +200,18 @@ function loadPorts(out: Expression[], used: number, ports: NumberRange | undefin
   return { first, last: first + 1 };
 }
 
-/** Rewrites byte 13 of the TCP header. The checksum covers 16-bit words, so byte 12 is written back too. */
+/**
+ * Rewrites byte 13 of the TCP header. The kernel updates a checksum only for aligned words, and recent versions refuse to
+ * write byte 12. So the old flags move to the urgent pointer, which a reset ignores. The header's sum then grows by the
+ * new flags, whatever the old ones were, and the first write has told the checksum so.
+ */
 function compileSetResetFlag(out: Expression[]): void {
-  const location = { register: REG_1, base: "transport", offset: 12, length: 2 } as const;
-  out.push(
-    { name: "payload", direction: "load", ...location },
-    maskAndXor(REG_1, Uint8Array.of(0xff, 0), Uint8Array.of(0, TCP_RST)),
-    { name: "payload", direction: "write", ...location, checksumOffset: TCP_CHECKSUM_OFFSET },
-  );
+  const at = (offset: number, length: number) => ({ name: "payload", register: REG_1, base: "transport", offset, length }) as const;
+  const constant = (...bytes: number[]): Expression => ({ name: "immediate", dreg: REG_1, data: Uint8Array.from(bytes) });
+  out.push(constant(0, TCP_RST), { ...at(TCP_OFFSET.urgent, 2), direction: "write", checksumOffset: TCP_OFFSET.checksum });
+  out.push({ ...at(TCP_OFFSET.flags - 1, 2), direction: "load" }, { ...at(TCP_OFFSET.urgent, 2), direction: "write" });
+  out.push(constant(0), { ...at(TCP_OFFSET.urgent, 1), direction: "write" });
+  out.push(constant(TCP_RST), { ...at(TCP_OFFSET.flags, 1), direction: "write" });
 }
 
 function compileRestoreDestination(
@@ -219,7 +223,7 @@ function compileRestoreDestination(
   loadOperand(builder, { kind: "ct", key: `${direction} ${family === 4 ? "ip" : "ip6"} daddr` });
   builder.expressions.push({ ...write, base: "network", ...address, isPseudoHeader: true });
   loadOperand(builder, { kind: "ct", key: `${direction} proto-dst` });
-  builder.expressions.push({ ...write, base: "transport", offset: 2, length: 2, checksumOffset: TCP_CHECKSUM_OFFSET });
+  builder.expressions.push({ ...write, base: "transport", offset: 2, length: 2, checksumOffset: TCP_OFFSET.checksum });
 }
 
 /** Rewrites the DSCP bits in the first two bytes of the IP header. Only IPv4 has a header checksum to update. */

@@ -1,7 +1,7 @@
 /** How a denied connection ends, with real sockets. differential.kernel.test.ts covers which connections are denied. */
 import assert from "node:assert/strict";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
-import { kernelTests, waitFor } from "@bulrush/testkit";
+import { kernelTests, skipWithoutDscp, waitFor } from "@bulrush/testkit";
 import { SKIP_WITHOUT_CNI } from "../../testing/cni-lab.ts";
 import { type End, ENDS, type Flow } from "../../testing/flow.ts";
 import { CLUSTER, FlowLab, PODS, podUpdate, PORTS } from "../../testing/flow-lab.ts";
@@ -21,7 +21,10 @@ const PATHS = [
   ["ext", "host", PORTS.node],
 ] as const;
 
-kernelTests(import.meta.filename, () => {
+const defineTests = () => {
+  /** Only a rule that may change a packet can reset its receiver. */
+  const needsPacketWrites = { skip: skipWithoutDscp() && "this kernel lets no user namespace change packets; run as root" };
+
   describe("a denied connection", { skip: SKIP_WITHOUT_CNI }, () => {
     let lab: FlowLab;
     let dataplane: KernelDataplane;
@@ -42,6 +45,8 @@ kernelTests(import.meta.filename, () => {
 
     before(async () => {
       lab = new FlowLab();
+      // Receivers then verify the checksums of changed packets, as they do behind a real network.
+      for (const place of ["a", "b", "c", "d"]) lab.run(`ip netns exec ${place} ethtool -K eth0 tx off rx off`);
       await lab.listen();
       dataplane = lab.startDataplane();
       await dataplane.send(...CLUSTER, ...OPEN, IN_SYNC);
@@ -69,7 +74,7 @@ kernelTests(import.meta.filename, () => {
     });
 
     for (const senders of [["client"], ["server"], ENDS] as const)
-      it(`gives the client a reset after its grace period, with data from the ${senders.join(" and ")}`, async () => {
+      it(`gives the client a reset after its grace period, with data from the ${senders.join(" and ")}`, senders.some((from) => from === "client") ? {} : needsPacketWrites, async () => {
         const flows = await openAll("tcp");
         await dataplane.send(...CLOSED);
         await sendAll(flows, senders);
@@ -101,7 +106,7 @@ kernelTests(import.meta.filename, () => {
         for (const flow of aborted) await waitFor(`the reset of ${flow}`, () => flow[to].closedBy === "reset");
       });
 
-      it(`gives the ${to} a reset if the ${from}'s close is behind dropped data`, async () => {
+      it(`gives the ${to} a reset if the ${from}'s close is behind dropped data`, needsPacketWrites, async () => {
         const flows = await openAll("tcp");
         await dataplane.send(...CLOSED);
         await sendAll(flows, [from]);
@@ -113,8 +118,8 @@ kernelTests(import.meta.filename, () => {
     }
 
     it("delivers the close of a pod whose endpoint is deleted", async () => {
-      const flows = await lab.open([...lab.plans("tcp", "far", "b"), ...lab.plans("tcp", "far", "d")]);
-      await dataplane.send(workloadRemove("b"), workloadRemove("d"));
+      const flows = await lab.open([...lab.plans("tcp", "far", "d"), ...lab.plans("tcp", "c", "toD", PORTS.service)]);
+      await dataplane.send(workloadRemove("d"));
       for (const flow of flows) flow.server.socket?.end();
       for (const flow of flows) await waitFor(`the FIN of ${flow}`, () => flow.client.closedBy === "fin");
     });
@@ -169,4 +174,6 @@ kernelTests(import.meta.filename, () => {
       await assertResumes(flows);
     });
   });
-});
+};
+
+kernelTests(import.meta.filename, defineTests, { keepRoot: true });

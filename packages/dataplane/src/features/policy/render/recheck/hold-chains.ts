@@ -47,6 +47,7 @@ export const HOLD_CHAINS = {
 
 const TRACK = layered("conn", "cali-track-denial");
 const RESET = layered("conn", "cali-reset");
+const RESET_RECEIVER = layered("conn", "cali-reset-receiver");
 
 export function holdChains(input: RecheckInput): ChainState[] {
   const flow = flowKey(input.family);
@@ -70,19 +71,13 @@ function denyChain(name: string, reset: readonly Statement[], { config, family }
     notInSet(flow, STATE.held.name),
     inSet(LEASE_KEY, STATE.lease.name),
   ];
-  const own = headerKey(family, "own");
-  // One packet can reset only one end. The sender retransmits, so the end that would wait forever goes first.
-  const resetReceiver = [
-    inSet(own, STATE.awaited.name),
-    forget(STATE.awaited, own),
-    { kind: "set-reset-flag" } as const,
-  ];
   const rules = [
     rule(jump(TRACK)),
     rule(clearMark(all), ...CLOSES, jump(NO_DATA_CHAIN)),
     rule(marked(scratch0), clearMark(all), verdict(RETURN)),
-    rule(...isOverdue, ...resetReceiver, remember(STATE.ended, flow), verdict(ACCEPT)),
     rule(...isOverdue, remember(STATE.ended, flow)),
+    // One packet can reset only one end. The sender retransmits, so the end that would wait forever goes first.
+    rule(...isOverdue, jump(RESET_RECEIVER)),
     rule(...isOverdue, ...reset),
     rule(IS_TCP, inSet(flow, STATE.ended.name), ...reset),
     rule(...dropAs("revoked-connection")),
@@ -135,7 +130,11 @@ function resetChains({ family, topology }: RecheckInput): ChainState[] {
   const resetEnded = (["conn", "mirror"] as const).map((view) =>
     rule(...lacksFlags(FLAG.syn + FLAG.rst), inSet(flowKey(family, view), STATE.ended.name), goto(RESET)),
   );
+  const own = headerKey(family, "own");
+  const isAwaited = [IS_TCP, inSet(own, STATE.awaited.name)];
   return [
+    // A chain of its own, because nft cannot load its listing of a rule with both the flow key and a TCP header.
+    { name: RESET_RECEIVER, rules: [rule(...isAwaited, forget(STATE.awaited, own), { kind: "set-reset-flag" }, verdict(ACCEPT))] },
     { name: RESET, rules: [...(topology.podBridges ? undoNat : []), rule(...dropAs("revoked-connection", "rst"))] },
     { name: HOLD_CHAINS.resetEnded, rules: resetEnded },
   ];

@@ -48,7 +48,7 @@ export const LISTS = {
 
 /**
  * The capacity of each set that rules write, which is the kernel's default for conntrack entries. Nothing is preallocated,
- * because the kernel's hint for the initial size has 16 bits. No verdict depends on free room: a connection that does not
+ * because the kernel's hint for the initial size has 16 bits. No allowed packet needs free room: a connection that does not
  * fit is judged at every packet, or is dropped without a reset.
  */
 const MAX_TRACKED = 2 ** 18;
