@@ -1,4 +1,4 @@
-export type { ConntrackConnection, ConntrackFlow, FlowEntry, FlowTuple } from "./conntrack/flow.ts";
+export type { ConntrackConnection, ConntrackFlow, FlowEntry } from "./conntrack/flow.ts";
 export { dumpFlows, openConntrack } from "./conntrack/open-conntrack.ts";
 export { openFlowEvents } from "./conntrack/open-flow-events.ts";
 export { type EventReader, openEventReader } from "./socket/event-reader.ts";

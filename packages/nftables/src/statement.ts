@@ -37,6 +37,7 @@ export type MetaKey =
   | "oif"
   | "iifname"
   | "oifname"
+  | "iiftype"
   | "skuid"
   | "l4proto"
   | "nfproto";

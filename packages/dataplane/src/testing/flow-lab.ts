@@ -123,9 +123,9 @@ export class FlowLab extends CniLab {
   /** Opens flows that policy allows, and waits until each has carried a message in both directions. */
   async open(plans: readonly FlowPlan[]): Promise<Flow[]> {
     const flows = plans.map((plan) => this.flows.start(plan));
-    for (const flow of flows) await waitFor(`${flow} is open`, () => flow.isOpen);
+    for (const flow of flows) await waitFor(`${flow.name} is open`, () => flow.isOpen);
     for (const flow of flows) flow.send("server");
-    for (const flow of flows) await waitFor(`${flow} has answered`, () => flow.delivered("server") === 1);
+    for (const flow of flows) await waitFor(`${flow.name} has answered`, () => flow.delivered("server") === 1);
     return flows;
   }
 

@@ -61,7 +61,7 @@ export class Flow {
     return this[from === "client" ? "server" : "client"].received;
   }
 
-  toString(): string {
+  get name(): string {
     const { address, from, port, protocol, sourcePort } = this.plan;
     return `${protocol} ${from}:${sourcePort} to [${address}]:${port}`;
   }

@@ -226,6 +226,7 @@ export class PacketEvaluator {
           oifname: packet.outInterface,
           l4proto: protocolLiteral({ number: packet.protocol }),
           nfproto: undefined,
+          iiftype: undefined,
           skuid: undefined,
           priority,
         }[operand.key];

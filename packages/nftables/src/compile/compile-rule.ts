@@ -206,9 +206,18 @@ function loadPorts(out: Expression[], used: number, ports: NumberRange | undefin
  * new flags, whatever the old ones were, and the first write has told the checksum so.
  */
 function compileSetResetFlag(out: Expression[]): void {
-  const at = (offset: number, length: number) => ({ name: "payload", register: REG_1, base: "transport", offset, length }) as const;
-  const constant = (...bytes: number[]): Expression => ({ name: "immediate", dreg: REG_1, data: Uint8Array.from(bytes) });
-  out.push(constant(0, TCP_RST), { ...at(TCP_OFFSET.urgent, 2), direction: "write", checksumOffset: TCP_OFFSET.checksum });
+  const at = (offset: number, length: number) =>
+    ({ name: "payload", register: REG_1, base: "transport", offset, length }) as const;
+  const constant = (...bytes: number[]): Expression => ({
+    name: "immediate",
+    dreg: REG_1,
+    data: Uint8Array.from(bytes),
+  });
+  out.push(constant(0, TCP_RST), {
+    ...at(TCP_OFFSET.urgent, 2),
+    direction: "write",
+    checksumOffset: TCP_OFFSET.checksum,
+  });
   out.push({ ...at(TCP_OFFSET.flags - 1, 2), direction: "load" }, { ...at(TCP_OFFSET.urgent, 2), direction: "write" });
   out.push(constant(0), { ...at(TCP_OFFSET.urgent, 1), direction: "write" });
   out.push(constant(TCP_RST), { ...at(TCP_OFFSET.flags, 1), direction: "write" });

@@ -125,6 +125,7 @@ const METAS: Readonly<Record<MetaKey, OperandShape>> = {
   oif: meta("oif", 4, DATATYPE.iface_index, unsignedEncoder("interface index", 4, "host")),
   iifname: meta("iifname", 16, DATATYPE.ifname, interfaceName),
   oifname: meta("oifname", 16, DATATYPE.ifname, interfaceName),
+  iiftype: meta("iiftype", 2, DATATYPE.integer, enumEncoder("interface type", { ether: 1 }, 2, "host")),
   skuid: meta("skuid", 4, DATATYPE.uid, unsignedEncoder("user ID", 4, "host")),
   l4proto: meta("l4proto", 1, DATATYPE.inet_proto, protocol),
   nfproto: meta("nfproto", 1, DATATYPE.nfproto, enumEncoder("network protocol", { ipv4: 2, ipv6: 10 }, 1, "big")),

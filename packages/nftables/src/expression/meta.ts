@@ -18,6 +18,7 @@ export const META_KEY = {
   oif: 5,
   iifname: 6,
   oifname: 7,
+  iiftype: 8,
   skuid: 10,
   nfproto: 15,
   l4proto: 16,

@@ -17,7 +17,7 @@ export function formatLiteral(operand: Operand, value: Literal): string {
   switch (operand.kind) {
     case "meta":
       if (operand.key === "iifname" || operand.key === "oifname") return quoted(String(value));
-      if (["iif", "oif", "length", "skuid"].includes(operand.key)) return String(value);
+      if (["iif", "oif", "iiftype", "length", "skuid"].includes(operand.key)) return String(value);
       if (operand.key === "mark" || operand.key === "priority") return typeof value === "number" ? hex32(value) : value;
       if (operand.key === "l4proto") return protocolText(protocolNumber(value) ?? 0);
       return value === 2 ? "ipv4" : value === 10 ? "ipv6" : String(value);

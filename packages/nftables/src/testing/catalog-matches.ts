@@ -186,6 +186,7 @@ export const CATALOG_MATCHES: readonly CatalogEntry[] = [
     "meta priority set 0x00010002",
     "immediate 1 0x02000100; meta set 2 1",
   ),
+  entry(IPS, [is(meta("iiftype"), value("ether"))], "meta iiftype ether", "meta load 8 1; cmp eq 1 0x0100"),
   entry(IPS, [is(meta("skuid"), value(0))], "meta skuid 0", "meta load 10 1; cmp eq 1 0x00000000"),
   // Interface name matches.
   entry(

@@ -148,12 +148,12 @@ kernelTests(import.meta.filename, () => {
         for (const flow of flows) flow.send(from);
         for (const flow of flows)
           if (!denied.has(flow))
-            await waitFor(`the ${from}'s data arrives on ${flow}`, () => flow.delivered(from) === expected(flow), {
+            await waitFor(`the ${from}'s data arrives on ${flow.name}`, () => flow.delivered(from) === expected(flow), {
               timeoutMs: 30_000,
             });
         await lab.drain();
         for (const flow of denied)
-          assert.equal(flow.delivered(from), before.get(flow)?.[from], `the ${from}'s data passed on ${flow}`);
+          assert.equal(flow.delivered(from), before.get(flow)?.[from], `the ${from}'s data passed on ${flow.name}`);
       }
       totals.allowed += flows.length - denied.size;
       totals.denied += denied.size;
@@ -194,7 +194,7 @@ kernelTests(import.meta.filename, () => {
         }
         await dataplane.send(...open);
         assert.equal((await assertVerdicts(flows, senders)).size, 0);
-        for (const flow of stalled) await waitFor(`${flow} delivers what it has held`, () => flow.isDelivered);
+        for (const flow of stalled) await waitFor(`${flow.name} delivers what it has held`, () => flow.isDelivered);
         assert.deepEqual(dataplane.warnings, []);
       });
     }

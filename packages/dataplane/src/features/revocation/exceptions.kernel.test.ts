@@ -37,11 +37,14 @@ kernelTests(import.meta.filename, () => {
         const before = flows.map((flow) => flow.delivered(from));
         for (const flow of flows) flow.send(from);
         for (const [index, flow] of flows.entries())
-          await waitFor(`the ${from}'s data arrives on ${flow}`, () => flow.delivered(from) > (before[index] ?? 0));
+          await waitFor(
+            `the ${from}'s data arrives on ${flow.name}`,
+            () => flow.delivered(from) > (before[index] ?? 0),
+          );
       }
     };
     const assertStops = async (flows: readonly Flow[]) => {
-      const delivered = () => flows.map((flow) => [String(flow), ...ENDS.map((from) => flow.delivered(from))]);
+      const delivered = () => flows.map((flow) => [flow.name, ...ENDS.map((from) => flow.delivered(from))]);
       const before = delivered();
       for (const flow of flows) for (const from of ENDS) flow.send(from);
       await lab.drain();
@@ -50,7 +53,10 @@ kernelTests(import.meta.filename, () => {
     const assertCannotOpen = async (flows: readonly Flow[]) => {
       const probes = flows.map(({ plan }) => lab.flows.start({ ...plan, sourcePort: plan.sourcePort + 10_000 }));
       await lab.drain();
-      assert.deepEqual(probes.filter(({ isOpen }) => isOpen).map(String), []);
+      assert.deepEqual(
+        probes.filter(({ isOpen }) => isOpen).map(({ name }) => name),
+        [],
+      );
     };
     const kept = () => dataplane.status()?.notices?.filter(({ kind }) => kind === "ConnectionsKept") ?? [];
 

@@ -23,7 +23,9 @@ const PATHS = [
 
 const defineTests = () => {
   /** Only a rule that may change a packet can reset its receiver. */
-  const needsPacketWrites = { skip: skipWithoutDscp() && "this kernel lets no user namespace change packets; run as root" };
+  const needsPacketWrites = {
+    skip: skipWithoutDscp() && "this kernel lets no user namespace change packets; run as root",
+  };
 
   describe("a denied connection", { skip: SKIP_WITHOUT_CNI }, () => {
     let lab: FlowLab;
@@ -39,8 +41,11 @@ const defineTests = () => {
     };
     const assertResumes = async (flows: readonly Flow[]) => {
       await dataplane.send(...OPEN);
-      for (const flow of flows) await waitFor(`${flow} delivers what it has held`, () => flow.isDelivered);
-      assert.deepEqual(flows.filter(({ client, server }) => client.closedBy ?? server.closedBy).map(String), []);
+      for (const flow of flows) await waitFor(`${flow.name} delivers what it has held`, () => flow.isDelivered);
+      assert.deepEqual(
+        flows.filter(({ client, server }) => client.closedBy ?? server.closedBy).map(({ name }) => name),
+        [],
+      );
     };
 
     before(async () => {
@@ -74,26 +79,31 @@ const defineTests = () => {
     });
 
     for (const senders of [["client"], ["server"], ENDS] as const)
-      it(`gives the client a reset after its grace period, with data from the ${senders.join(" and ")}`, senders.some((from) => from === "client") ? {} : needsPacketWrites, async () => {
-        const flows = await openAll("tcp");
-        await dataplane.send(...CLOSED);
-        await sendAll(flows, senders);
-        endGrace();
-        for (const flow of flows) await waitFor(`${flow} is reset`, () => flow.client.closedBy === "reset");
-        assert.deepEqual(
-          flows.filter((flow) => flow.delivered("client") > 0 || flow.delivered("server") > 1),
-          [],
-        );
-      });
+      it(
+        `gives the client a reset after its grace period, with data from the ${senders.join(" and ")}`,
+        senders.some((from) => from === "client") ? {} : needsPacketWrites,
+        async () => {
+          const flows = await openAll("tcp");
+          await dataplane.send(...CLOSED);
+          await sendAll(flows, senders);
+          endGrace();
+          for (const flow of flows) await waitFor(`${flow.name} is reset`, () => flow.client.closedBy === "reset");
+          assert.deepEqual(
+            flows.filter((flow) => flow.delivered("client") > 0 || flow.delivered("server") > 1),
+            [],
+          );
+        },
+      );
 
     it("gives the server a reset when it sends after the client's", async () => {
       const flows = await openAll("tcp");
       await dataplane.send(...CLOSED);
       await sendAll(flows, ["client"]);
       endGrace();
-      for (const flow of flows) await waitFor(`${flow} is reset`, () => flow.client.closedBy === "reset");
+      for (const flow of flows) await waitFor(`${flow.name} is reset`, () => flow.client.closedBy === "reset");
       await sendAll(flows, ["server"]);
-      for (const flow of flows) await waitFor(`the server of ${flow} is reset`, () => flow.server.closedBy === "reset");
+      for (const flow of flows)
+        await waitFor(`the server of ${flow.name} is reset`, () => flow.server.closedBy === "reset");
     });
 
     for (const [from, to] of [ENDS, ENDS.toReversed()] as [End, End][]) {
@@ -102,8 +112,8 @@ const defineTests = () => {
         await dataplane.send(...CLOSED);
         for (const flow of closed) flow[from].socket?.end();
         for (const flow of aborted) flow[from].socket?.resetAndDestroy();
-        for (const flow of closed) await waitFor(`the FIN of ${flow}`, () => flow[to].closedBy === "fin");
-        for (const flow of aborted) await waitFor(`the reset of ${flow}`, () => flow[to].closedBy === "reset");
+        for (const flow of closed) await waitFor(`the FIN of ${flow.name}`, () => flow[to].closedBy === "fin");
+        for (const flow of aborted) await waitFor(`the reset of ${flow.name}`, () => flow[to].closedBy === "reset");
       });
 
       it(`gives the ${to} a reset if the ${from}'s close is behind dropped data`, needsPacketWrites, async () => {
@@ -113,7 +123,7 @@ const defineTests = () => {
         for (const flow of flows) flow[from].socket?.end();
         await lab.drain();
         endGrace();
-        for (const flow of flows) await waitFor(`${flow} is reset`, () => flow[to].closedBy === "reset");
+        for (const flow of flows) await waitFor(`${flow.name} is reset`, () => flow[to].closedBy === "reset");
       });
     }
 
@@ -121,7 +131,7 @@ const defineTests = () => {
       const flows = await lab.open([...lab.plans("tcp", "far", "d"), ...lab.plans("tcp", "c", "toD", PORTS.service)]);
       await dataplane.send(workloadRemove("d"));
       for (const flow of flows) flow.server.socket?.end();
-      for (const flow of flows) await waitFor(`the FIN of ${flow}`, () => flow.client.closedBy === "fin");
+      for (const flow of flows) await waitFor(`the FIN of ${flow.name}`, () => flow.client.closedBy === "fin");
     });
 
     it("keeps its UDP translation, even after its grace period", async () => {
@@ -133,14 +143,17 @@ const defineTests = () => {
       await dataplane.send(...OPEN);
       // Only the entry can translate a packet that the server sends first.
       await sendAll(flows, ["server"]);
-      assert.deepEqual(flows.filter((flow) => flow.delivered("server") !== 2).map(String), []);
+      assert.deepEqual(
+        flows.filter((flow) => flow.delivered("server") !== 2).map(({ name }) => name),
+        [],
+      );
     });
 
     it("stays held through a reload of the ruleset by nft", async () => {
       const flows = await openAll("tcp");
       await dataplane.send(...CLOSED);
       await sendAll(flows, ENDS);
-      lab.nft(`flush ruleset\n${lab.run("nft list ruleset")}`);
+      for (const ip of ["ip", "ip6"]) lab.nft(`delete table ${ip} calico\n${lab.run(`nft list table ${ip} calico`)}`);
       await dataplane.send();
       await assertResumes(flows);
     });

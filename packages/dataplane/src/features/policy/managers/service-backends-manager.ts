@@ -109,7 +109,8 @@ export class ServiceBackendsManager implements Manager {
   /** The end of a pod and its removal from the Service arrive in either order. */
   #onOwners(vacant: readonly string[], owned: readonly string[]): void {
     if (this.#services.size === 0) return;
-    const [lost, gained] = [new Set(vacant), new Set(owned)];
+    const lost = new Set(vacant);
+    const gained = new Set(owned);
     for (const service of this.#services.values()) {
       for (const [element, backend] of service.former)
         if (lost.has(backend.address)) this.#forget(service, element, backend);

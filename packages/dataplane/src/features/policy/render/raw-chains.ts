@@ -37,6 +37,8 @@ const FROM_WORKLOAD = "cali-from-wl";
 /** The verdict map that leads from a pod's interface to the check of its source addresses. */
 export const POD_SOURCES: string = layered(LAYER, "cali-pod-sources");
 const TO_LOOPBACK = inNet(address("dst", 4), "127.0.0.0/8");
+/** Without this match, nft lists a MAC address in a form that it cannot load. */
+const FROM_ETHERNET = match(meta("iiftype"), "==", { kind: "value", value: "ether" });
 /** Matches the group addresses that a bridge does not forward (IEEE 802.1Q, table 8-1), such as that of LLDP. */
 const TO_RESERVED_MAC = match(payload("ether daddr"), "==", {
   kind: "anonymous",
@@ -57,12 +59,13 @@ export function rawPreroutingChain(
   const rules = [rule(clearMark(all)), ...(topology.vxlan[family] ? vxlanUntracked("src", config, family, sets) : [])];
   // The guard of the agent's own tunnels cannot tell such a veth from a peer.
   const alwaysDrops = ownTunnelMatches(config, topology, family);
-  const guardVeths = (name: GuardName, comment: string, further: Statement): RuleState[] => {
-    const matches = [...FROM_UNCLASSIFIED_VETH, further];
+  const guardVeths = (name: GuardName, comment: string, ...further: Statement[]): RuleState[] => {
+    const matches = [...FROM_UNCLASSIFIED_VETH, ...further];
     return guardRules({ name, comment, matches, alwaysDrops }, topology.guardsOnlyCount);
   };
   // These frames skip the bridge table, and arrive here from the port instead of the bridge, so no policy would apply.
-  if (topology.podBridges) pushAll(rules, guardVeths("reserved-mac", "Reserved MAC address", TO_RESERVED_MAC));
+  if (topology.podBridges)
+    pushAll(rules, guardVeths("reserved-mac", "Reserved MAC address", FROM_ETHERNET, TO_RESERVED_MAC));
   for (const from of workloadMatches("in", config, topology, family))
     rules.push(rule(...from, goto(layered(LAYER, FROM_WORKLOAD))));
   // Until the agent discovers a pod of the ptp CNI plugin, only the source address identifies the pod's packets. Drop

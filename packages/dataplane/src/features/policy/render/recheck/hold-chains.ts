@@ -134,7 +134,10 @@ function resetChains({ family, topology }: RecheckInput): ChainState[] {
   const isAwaited = [IS_TCP, inSet(own, STATE.awaited.name)];
   return [
     // A chain of its own, because nft cannot load its listing of a rule with both the flow key and a TCP header.
-    { name: RESET_RECEIVER, rules: [rule(...isAwaited, forget(STATE.awaited, own), { kind: "set-reset-flag" }, verdict(ACCEPT))] },
+    {
+      name: RESET_RECEIVER,
+      rules: [rule(...isAwaited, forget(STATE.awaited, own), { kind: "set-reset-flag" }, verdict(ACCEPT))],
+    },
     { name: RESET, rules: [...(topology.podBridges ? undoNat : []), rule(...dropAs("revoked-connection", "rst"))] },
     { name: HOLD_CHAINS.resetEnded, rules: resetEnded },
   ];

@@ -157,13 +157,10 @@ function judgeChain(name: HookName, { config, family, topology }: RecheckInput):
     ...keepControl,
     rule(clearMark(config.marks.scratch0), jump(IF_REVERSIBLE)),
   ];
-  if (topology.recheck?.isMirrored)
-    rules.push(
-      rule(unmarked(config.marks.scratch0), deny),
-      ...applyPolicy("mirror"),
-      rule(unmarked(drop), goto(KEEP_REVERSED)),
-    );
-  return { name: conn(`judge-${name}`), rules: [...rules, rule(deny)] };
+  const mirrored = topology.recheck?.isMirrored
+    ? [rule(unmarked(config.marks.scratch0), deny), ...applyPolicy("mirror"), rule(unmarked(drop), goto(KEEP_REVERSED))]
+    : [];
+  return { name: conn(`judge-${name}`), rules: [...rules, ...mirrored, rule(deny)] };
 }
 
 const MIRRORED: Readonly<Record<Path, Path>> = { transit: "transit", "to-host": "from-host", "from-host": "to-host" };

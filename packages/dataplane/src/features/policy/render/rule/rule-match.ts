@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import { type Exhaustive, isNonEmpty } from "@bulrush/base";
 import type { Operand, Statement } from "@bulrush/nftables";
 import type { DataplaneRule, DisplayFields, OnEachSide } from "@bulrush/proto";
@@ -146,7 +147,7 @@ function addSets(
   if (ids === undefined) return true;
   for (const id of ids) {
     const alternatives = setAlternatives(operand, sets(id), fields);
-    if (leniency !== undefined) alternatives.push(...leniency.forSet(id, operand));
+    if (leniency !== undefined) pushAll(alternatives, leniency.forSet(id, operand));
     if (!add(draft, anyOf(alternatives))) return false;
   }
   return true;
