@@ -1,5 +1,4 @@
-import { pushAll } from "@bulrush/base";
-import { type Exhaustive, isNonEmpty } from "@bulrush/base";
+import { type Exhaustive, isNonEmpty, pushAll } from "@bulrush/base";
 import type { Operand, Statement } from "@bulrush/nftables";
 import type { DataplaneRule, DisplayFields, OnEachSide } from "@bulrush/proto";
 import type { PacketFields } from "../packet-fields.ts";
