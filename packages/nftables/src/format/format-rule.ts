@@ -64,7 +64,7 @@ function formatStatement(statement: Statement, family: TableFamily): string {
     case "nat":
       return formatNat(statement, family);
     case "set-reset-flag":
-      return "tcp urgptr set 4 tcp urgptr set @th,96,16 @th,144,8 set 0x0 tcp flags set rst";
+      return "tcp urgptr set 4 @th,144,16 set @th,96,16 @th,144,8 set 0x0 @th,104,8 set 0x4";
     case "restore-destination": {
       const address = statement.family === 4 ? "ip daddr" : "ip6 daddr";
       const { direction } = statement;

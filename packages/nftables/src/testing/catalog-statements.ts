@@ -102,7 +102,7 @@ export const CATALOG_STATEMENTS: readonly CatalogEntry[] = [
   entry(
     ["ip", "ip6"],
     [TCP, { kind: "set-reset-flag" }],
-    "meta l4proto tcp tcp urgptr set 4 tcp urgptr set @th,96,16 @th,144,8 set 0x0 tcp flags set rst",
+    "meta l4proto tcp tcp urgptr set 4 @th,144,16 set @th,96,16 @th,144,8 set 0x0 @th,104,8 set 0x4",
     `${TCP_KEY}; immediate 1 0x0004; payload write 1 transport 18 2 csum 16; payload load 1 transport 12 2; payload write 1 transport 18 2; immediate 1 0x00; payload write 1 transport 18 1; immediate 1 0x04; payload write 1 transport 13 1`,
   ),
   entry(
