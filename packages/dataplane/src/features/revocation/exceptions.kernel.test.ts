@@ -81,6 +81,39 @@ kernelTests(import.meta.filename, () => {
       await assertGoesOn(flows);
     });
 
+    describe("after a restart on saved state", () => {
+      const restartDenying = async () => {
+        await dataplane.stop();
+        dataplane = lab.startDataplane();
+        dataplane.setInputs({ isStale: true, isInSync: false });
+        return dataplane.send(...CLUSTER, ...PODS.map((name) => podUpdate(name)), ...rulesOfA([], []), IN_SYNC);
+      };
+
+      it("the connections that only outdated state denies, until the agent is in sync", async () => {
+        await start(rulesOfA([], ALLOW));
+        const flows = await openBoth("a", "b");
+        const previous = dataplane;
+        const acknowledged = restartDenying();
+        await waitFor(
+          "the state is applied",
+          () => dataplane !== previous && Boolean(dataplane.status()?.counters.applies),
+        );
+        await assertCannotOpen(flows);
+        await assertGoesOn(flows);
+        dataplane.setInputs({ isStale: false, isInSync: true });
+        await acknowledged;
+        await assertStops(flows);
+      });
+
+      it("no quiet connection that was denied before", async () => {
+        await start([]);
+        const flows = await openBoth("a", "b");
+        await dataplane.send(...rulesOfA([], []));
+        await restartDenying();
+        await assertStops(flows);
+      });
+    });
+
     describe("the connections of a backend that has left its Service", () => {
       const backends = (...addresses: string[]) =>
         ipSet("svc:web", "IP_AND_PORT", ...addresses.flatMap((ip) => [`${ip},tcp:80`, `${ip},udp:80`]));

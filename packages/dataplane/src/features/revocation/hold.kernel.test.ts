@@ -6,12 +6,18 @@ import { SKIP_WITHOUT_CNI } from "../../testing/cni-lab.ts";
 import { type End, ENDS, type Flow } from "../../testing/flow.ts";
 import { CLUSTER, FlowLab, PODS, podUpdate, PORTS } from "../../testing/flow-lab.ts";
 import type { KernelDataplane } from "../../testing/kernel-dataplane.ts";
-import { IN_SYNC, workloadRemove } from "../../testing/messages.ts";
+import { IN_SYNC, ipSet, policy, policyId, rule, tier, workloadRemove } from "../../testing/messages.ts";
 import { STATE } from "../policy/render/recheck/sets.ts";
 
-const OPEN = PODS.map((name) => podUpdate(name));
-/** The servers b and d deny everything. */
-const CLOSED = (["b", "d"] as const).map((name) => podUpdate(name, { profile_ids: [] }));
+const P = policyId("gnp/servers");
+const FROM_CLIENTS = policy(P, [rule("allow", { src_ip_set_ids: ["clients"] })]);
+/** The servers b and d allow only the members of an IP set. Unlike an edit, a change of members postpones no reset. */
+const SETUP = [
+  FROM_CLIENTS,
+  ...PODS.map((name) => podUpdate(name, name === "b" || name === "d" ? { tiers: [tier("default", [P])] } : {})),
+];
+const OPEN = ipSet("clients", "NET", "10.0.0.0/8", "192.168.0.0/16", "fd00::/8");
+const CLOSED = ipSet("clients", "NET");
 const PATHS = [
   ["a", "b"],
   ["c", "d"],
@@ -40,7 +46,7 @@ const defineTests = () => {
       await lab.drain();
     };
     const assertResumes = async (flows: readonly Flow[]) => {
-      await dataplane.send(...OPEN);
+      await dataplane.send(OPEN);
       for (const flow of flows) await waitFor(`${flow.name} delivers what it has held`, () => flow.isDelivered);
       assert.deepEqual(
         flows.filter(({ client, server }) => client.closedBy ?? server.closedBy).map(({ name }) => name),
@@ -54,9 +60,9 @@ const defineTests = () => {
       for (const place of ["a", "b", "c", "d"]) lab.run(`ip netns exec ${place} ethtool -K eth0 tx off rx off`);
       await lab.listen();
       dataplane = lab.startDataplane();
-      await dataplane.send(...CLUSTER, ...OPEN, IN_SYNC);
+      await dataplane.send(...CLUSTER, OPEN, ...SETUP, IN_SYNC);
     });
-    beforeEach(() => dataplane.send(...OPEN));
+    beforeEach(() => dataplane.send(OPEN));
     afterEach(() => lab.reset());
     after(async () => {
       await dataplane.stop();
@@ -66,7 +72,7 @@ const defineTests = () => {
     it("is logged, and resumes without loss within its grace period", async () => {
       await waitFor("the rules may reset", () => hasLease().every(Boolean));
       const flows = await openAll("tcp");
-      await dataplane.send(...CLOSED);
+      await dataplane.send(CLOSED);
       await sendAll(flows, ENDS);
       await waitFor("the log line", () =>
         dataplane.logs.includes("Terminated connections that policy no longer allows"),
@@ -84,7 +90,7 @@ const defineTests = () => {
         senders.some((from) => from === "client") ? {} : needsPacketWrites,
         async () => {
           const flows = await openAll("tcp");
-          await dataplane.send(...CLOSED);
+          await dataplane.send(CLOSED);
           await sendAll(flows, senders);
           endGrace();
           for (const flow of flows) await waitFor(`${flow.name} is reset`, () => flow.client.closedBy === "reset");
@@ -97,7 +103,7 @@ const defineTests = () => {
 
     it("gives the server a reset when it sends after the client's", async () => {
       const flows = await openAll("tcp");
-      await dataplane.send(...CLOSED);
+      await dataplane.send(CLOSED);
       await sendAll(flows, ["client"]);
       endGrace();
       for (const flow of flows) await waitFor(`${flow.name} is reset`, () => flow.client.closedBy === "reset");
@@ -109,7 +115,7 @@ const defineTests = () => {
     for (const [from, to] of [ENDS, ENDS.toReversed()] as [End, End][]) {
       it(`delivers the ${from}'s close at once`, async () => {
         const [closed, aborted] = [await openAll("tcp"), await openAll("tcp")];
-        await dataplane.send(...CLOSED);
+        await dataplane.send(CLOSED);
         for (const flow of closed) flow[from].socket?.end();
         for (const flow of aborted) flow[from].socket?.resetAndDestroy();
         for (const flow of closed) await waitFor(`the FIN of ${flow.name}`, () => flow[to].closedBy === "fin");
@@ -118,7 +124,7 @@ const defineTests = () => {
 
       it(`gives the ${to} a reset if the ${from}'s close is behind dropped data`, needsPacketWrites, async () => {
         const flows = await openAll("tcp");
-        await dataplane.send(...CLOSED);
+        await dataplane.send(CLOSED);
         await sendAll(flows, [from]);
         for (const flow of flows) flow[from].socket?.end();
         await lab.drain();
@@ -127,7 +133,8 @@ const defineTests = () => {
       });
     }
 
-    it("delivers the close of a pod whose endpoint is deleted", async () => {
+    it("delivers the close of a pod whose endpoint is deleted", async (t) => {
+      t.after(() => dataplane.send(...SETUP.slice(-1)));
       const flows = await lab.open([...lab.plans("tcp", "far", "d"), ...lab.plans("tcp", "c", "toD", PORTS.service)]);
       await dataplane.send(workloadRemove("d"));
       for (const flow of flows) flow.server.socket?.end();
@@ -136,11 +143,11 @@ const defineTests = () => {
 
     it("keeps its UDP translation, even after its grace period", async () => {
       const flows = await openAll("udp");
-      await dataplane.send(...CLOSED);
+      await dataplane.send(CLOSED);
       await sendAll(flows, ENDS);
       endGrace();
       await sendAll(flows, ENDS);
-      await dataplane.send(...OPEN);
+      await dataplane.send(OPEN);
       // Only the entry can translate a packet that the server sends first.
       await sendAll(flows, ["server"]);
       assert.deepEqual(
@@ -151,7 +158,7 @@ const defineTests = () => {
 
     it("stays held through a reload of the ruleset by nft", async () => {
       const flows = await openAll("tcp");
-      await dataplane.send(...CLOSED);
+      await dataplane.send(CLOSED);
       await sendAll(flows, ENDS);
       for (const ip of ["ip", "ip6"]) lab.nft(`delete table ${ip} calico\n${lab.run(`nft list table ${ip} calico`)}`);
       await dataplane.send();
@@ -163,7 +170,7 @@ const defineTests = () => {
       dataplane.setInputs({ isStale: true });
       await waitFor("the lease has ended", () => !hasLease().some(Boolean));
       const flows = await openAll("tcp");
-      await dataplane.send(...CLOSED);
+      await dataplane.send(CLOSED);
       await sendAll(flows, ["client"]);
       endGrace();
       await sendAll(flows, ["server"]);
@@ -173,7 +180,7 @@ const defineTests = () => {
     it("stays denied without an agent, and gets no reset", async () => {
       await waitFor("the rules may reset", () => hasLease().every(Boolean));
       const flows = await openAll("tcp");
-      await dataplane.send(...CLOSED);
+      await dataplane.send(CLOSED);
       await dataplane.stop();
       await sendAll(flows, ["client"]);
       endGrace();
@@ -183,7 +190,18 @@ const defineTests = () => {
         [],
       );
       dataplane = lab.startDataplane();
-      await dataplane.send(...CLUSTER, ...OPEN, ...CLOSED, IN_SYNC);
+      await dataplane.send(...CLUSTER, CLOSED, ...SETUP, IN_SYNC);
+      await assertResumes(flows);
+    });
+
+    it("gets no reset soon after an edit, even if the rules take it for overdue", async () => {
+      await waitFor("the rules may reset", () => hasLease().every(Boolean));
+      const flows = await openAll("tcp");
+      await dataplane.send(policy(P, []));
+      await sendAll(flows, ["client"]);
+      endGrace();
+      await sendAll(flows, ["server"]);
+      await dataplane.send(FROM_CLIENTS);
       await assertResumes(flows);
     });
   });

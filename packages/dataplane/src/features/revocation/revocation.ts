@@ -1,4 +1,5 @@
 import { messageOf, Throttle } from "@bulrush/base";
+import type { ToDataplane } from "@bulrush/proto";
 import type { DriftItem } from "../../api/drift-report.ts";
 import { Alarm } from "../../core/alarm.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
@@ -13,6 +14,7 @@ import { LISTS } from "../policy/render/recheck/sets.ts";
 import { ChainCounters } from "./chain-counters.ts";
 import { ControlServers } from "./control-servers.ts";
 import { findKept, type KeptConnections } from "./kept-connections.ts";
+import { PolicyEdits } from "./policy-edits.ts";
 import { ResetLease } from "./reset-lease.ts";
 import { type Survey, takeSurvey } from "./survey.ts";
 
@@ -38,7 +40,7 @@ export interface InputStatus {
  *
  *     the agent's servers ───────────────────────┐
  *     survey: connections without a handshake ───┼──> ruleset ──counters──> log, `mirror` layer, next survey
- *     current input ──> lease for resets ────────┘
+ *     current, settled input ──> reset lease ────┘
  *     survey ──evaluator──> ConnectionsKept
  */
 export class Revocation implements Reconciler {
@@ -52,6 +54,9 @@ export class Revocation implements Reconciler {
   readonly #reversible: ChainCounters;
   readonly #surveyPace: Throttle;
   readonly #afterChange: Alarm;
+  readonly #edits = new PolicyEdits();
+  /** True if the next write edits policy that is in use. */
+  #hasEdit = false;
   #hasStarted = false;
   /** True while the agent enforces saved state that differs from what the kernel had. */
   #isOutdated = false;
@@ -102,10 +107,16 @@ export class Revocation implements Reconciler {
     );
   }
 
+  onUpdate(message: ToDataplane): void {
+    if (this.#edits.onUpdate(message)) this.#hasEdit = true;
+  }
+
   /** Runs before the rules change, so that no allowed connection meets them without its exception. */
   apply(context: ApplyContext): void {
     const { managers } = this.#policy;
     this.#servers.update(this.#host.controlAddresses());
+    if (this.#hasEdit && this.#survey !== undefined) this.#lease.suspend();
+    this.#hasEdit = false;
     if (!managers.rechecks) {
       this.#survey = undefined;
       return;
