@@ -120,7 +120,7 @@ interface Step {
   /** Matches the names of the connections that must stop, such as "far to service tcp/6". All others must go on. */
   readonly ends?: RegExp;
   readonly whileAgentsAreDown?: true;
-  /** What happens to the stopped connections. By default, the change is undone at once, and they must survive. */
+  /** The next step for the stopped connections. By default, the change is undone at once, and they must survive. */
   readonly sequel?: "reset" | "undone after the grace period" | "undone while the agents are down";
 }
 

@@ -28,6 +28,7 @@ import { STARTUP_TABLE, TemporaryRulesRemoval } from "../features/policy/startup
 import { TunnelDiscovery } from "../features/policy/tunnel-discovery.ts";
 import { ForwardingCheck } from "../features/protection/forwarding-check.ts";
 import { BandwidthManager } from "../features/qos/bandwidth-manager.ts";
+import { BlocklistHandover } from "../features/revocation/blocklist-handover.ts";
 import { type InputStatus, Revocation } from "../features/revocation/revocation.ts";
 import { PodRoutes } from "../features/routes/pod-routes.ts";
 import { RoutesManager } from "../features/routes/routes-manager.ts";
@@ -86,12 +87,13 @@ export function createReconcilers(
   const { config, endpoints, interfaces } = host;
   const families = enabledFamilies(config);
 
-  const policy = new PolicyReconciler(host);
+  const blocklist = new BlocklistHandover(host);
+  const policy = new PolicyReconciler(host, blocklist.tables.values());
   const domainNames = new DomainNames(host, policy);
   const enforced = new EnforcedPolicy(host, policy.managers, (flow, patterns) =>
     domainNames.isResolved(flow, patterns),
   );
-  const revocation = new Revocation(host, policy, enforced, inputs);
+  const revocation = new Revocation(host, policy, enforced, blocklist, inputs);
   const released = new ReleasedAddresses(host, enforced);
   const pods = new PodAttachments(host, discovery, policy, released);
   const drops = new DropWatch(host, policy.managers, [

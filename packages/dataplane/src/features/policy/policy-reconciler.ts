@@ -3,7 +3,7 @@ import type { ToDataplane } from "@bulrush/proto";
 import type { DriftItem } from "../../api/drift-report.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { Listeners } from "../../kernel/listeners.ts";
-import { DesiredTable } from "../../kernel/nftables/desired-table.ts";
+import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
 import { DriftWatch } from "../../kernel/nftables/drift-watch.ts";
 import { RulesetProgrammer } from "../../kernel/nftables/ruleset-programmer.ts";
 import { recordEnforcement } from "./enforcement-record.ts";
@@ -29,16 +29,13 @@ export class PolicyReconciler implements Reconciler {
   #resyncedAtMs: number;
   #hasApplied = false;
 
-  constructor(host: Host) {
+  /** `otherTables` are written together with the ruleset. */
+  constructor(host: Host, otherTables: Iterable<DesiredTable>) {
     this.#host = host;
     this.#resyncedAtMs = host.clock.monotonicMs();
     this.managers = new RulesetManagers(host);
     this.cache = new VerdictCache(this.managers.tables, host.clock);
-    // An agent of 0.4.0 may have left these. They have no chains here, so the first write empties them.
-    const blocklists = (["ip", "ip6"] as const).map(
-      (family) => new DesiredTable(family, "calico-blocklist", { onDemand: true }),
-    );
-    const tables = [...this.managers.allTables, ...blocklists].filter(
+    const tables = [...this.managers.allTables, ...otherTables].filter(
       ({ family }) => !host.config.missingFeatures.has(family),
     );
     this.#watch = new DriftWatch({

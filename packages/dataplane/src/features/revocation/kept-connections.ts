@@ -2,7 +2,7 @@
 import { joinHostPort } from "@bulrush/base";
 import { docsLink } from "@bulrush/base/docs";
 import type { ConntrackFlow } from "@bulrush/netlink";
-import { reversed } from "../flow-evaluation/connection-state.ts";
+import { isPickedUp, isReversibleUdp, reversed } from "../flow-evaluation/connection-state.ts";
 import type { FlowEvaluator } from "../flow-evaluation/flow-evaluator.ts";
 import type { ControlServers } from "./control-servers.ts";
 import type { Survey } from "./survey.ts";
@@ -32,6 +32,14 @@ export function findKept({ examples }: Survey, servers: ControlServers, evaluato
     ...offloaded.slice(0, 1).map((flow) => uncertainNotice(flow, "another program's flowtable forwards it")),
   ];
   return { notices, uncertain: pickedUp.length + offloaded.length };
+}
+
+/** Returns true for an open connection that policy denies and no exception keeps. Throws like {@link findKept}. */
+export function isStopped(flow: ConntrackFlow, servers: ControlServers, evaluator: FlowEvaluator): boolean {
+  const isDenied = (candidate: ConntrackFlow): boolean => evaluator.evaluate(candidate).verdict === "deny";
+  if (flow.tcp?.isClosed === true || servers.roleOf(flow) !== undefined || !isDenied(flow)) return false;
+  const mayBeReversed = isPickedUp(flow) || isReversibleUdp(flow);
+  return !mayBeReversed || isDenied(reversed(flow));
 }
 
 function controlNotice({ reply }: ConntrackFlow, role = "a server"): KeptNotice {

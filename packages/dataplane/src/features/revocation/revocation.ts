@@ -1,4 +1,5 @@
 import { messageOf, Throttle } from "@bulrush/base";
+import type { ConntrackFlow } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
 import type { DriftItem } from "../../api/drift-report.ts";
 import { Alarm } from "../../core/alarm.ts";
@@ -8,12 +9,15 @@ import { TABLE_NAME } from "../../kernel/nftables/tables.ts";
 import type { EnforcedPolicy } from "../flow-evaluation/enforced-policy.ts";
 import { FlowEvaluator } from "../flow-evaluation/flow-evaluator.ts";
 import type { PolicyReconciler } from "../policy/policy-reconciler.ts";
+import { layered } from "../policy/render/layer.ts";
+import { isEndpointChain, isSetName, ownerOfChain } from "../policy/render/names.ts";
 import { HOLD_CHAINS } from "../policy/render/recheck/hold-chains.ts";
 import { REVERSIBLE_CHAIN } from "../policy/render/recheck/reversible-chains.ts";
 import { LISTS } from "../policy/render/recheck/sets.ts";
+import { type BlocklistHandover, MAX_BLOCKED_FLOWS } from "./blocklist-handover.ts";
 import { ChainCounters } from "./chain-counters.ts";
 import { ControlServers } from "./control-servers.ts";
-import { findKept, type KeptConnections } from "./kept-connections.ts";
+import { findKept, isStopped, type KeptConnections } from "./kept-connections.ts";
 import { PolicyEdits } from "./policy-edits.ts";
 import { ResetLease } from "./reset-lease.ts";
 import { type Survey, takeSurvey } from "./survey.ts";
@@ -47,6 +51,7 @@ export class Revocation implements Reconciler {
   readonly #host: Host;
   readonly #policy: PolicyReconciler;
   readonly #enforced: EnforcedPolicy;
+  readonly #blocklist: BlocklistHandover;
   readonly #input: InputStatus;
   readonly #servers: ControlServers;
   readonly #lease: ResetLease;
@@ -75,11 +80,18 @@ export class Revocation implements Reconciler {
     repairs: 0,
   };
 
-  constructor(host: Host, policy: PolicyReconciler, enforced: EnforcedPolicy, input: InputStatus) {
+  constructor(
+    host: Host,
+    policy: PolicyReconciler,
+    enforced: EnforcedPolicy,
+    blocklist: BlocklistHandover,
+    input: InputStatus,
+  ) {
     const { tables } = policy.managers;
     this.#host = host;
     this.#policy = policy;
     this.#enforced = enforced;
+    this.#blocklist = blocklist;
     this.#input = input;
     this.#servers = new ControlServers(tables);
     this.#lease = new ResetLease(host);
@@ -117,12 +129,13 @@ export class Revocation implements Reconciler {
     this.#servers.update(this.#host.controlAddresses());
     if (this.#hasEdit && this.#survey !== undefined) this.#lease.suspend();
     this.#hasEdit = false;
+    this.#blocklist.expire(context);
     if (!managers.rechecks) {
       this.#survey = undefined;
       return;
     }
     try {
-      if (!this.#hasStarted) this.#adopt();
+      if (!this.#hasStarted) this.#adopt(context);
       this.#hasStarted = true;
       if (this.#survey === undefined || !managers.recheck.isMirrored) this.#hadNoRules ||= !this.#readReversible();
       if (this.#survey === undefined) this.#takeSurvey();
@@ -131,6 +144,7 @@ export class Revocation implements Reconciler {
       context.fail("list the connections that revocation must keep", error);
     }
     this.#isOutdated &&= !this.#input.isInputInSync();
+    // Without a survey, the rules lack the exceptions for connections that conntrack has picked up.
     const isOutdated = this.#isOutdated || this.#survey === undefined;
     managers.recheck = { isMirrored: context.nowMs < this.#mirroredUntilMs, isOutdated };
     if (managers.recheck.isMirrored) context.requeueAt(this.#mirroredUntilMs);
@@ -168,12 +182,29 @@ export class Revocation implements Reconciler {
     this.#afterChange.cancel();
     if (this.#survey !== undefined) this.#lease.update(false);
     this.#lease.close();
+    if (this.#survey !== undefined && !this.#isOutdated) this.#prepareRollback();
+  }
+
+  #prepareRollback(): void {
+    const { kernel, log } = this.#host;
+    try {
+      const evaluator = new FlowEvaluator(this.#enforced.inputs());
+      const denied: ConntrackFlow[] = [];
+      kernel.conntrack.forEachFlow((flow) => {
+        if (denied.length < MAX_BLOCKED_FLOWS && isStopped(flow, this.#servers, evaluator)) denied.push(flow);
+      });
+      this.#blocklist.leave(denied);
+    } catch (error) {
+      log("warn", "Failed to list the denied connections for a rollback", { error: messageOf(error) });
+    }
   }
 
   /** Takes over what the previous run left in the kernel. Throws if that cannot be read. */
-  #adopt(): void {
+  #adopt(context: ApplyContext): void {
     const { managers } = this.#policy;
     const { nft } = this.#host.kernel;
+    this.#blocklist.adopt(context.nowMs);
+    this.#blocklist.expire(context);
     managers.backends.adopt((family, name) => nft.setElements(family === 4 ? "ip" : "ip6", TABLE_NAME, name) ?? []);
     this.#denials.read();
     if (this.#input.isInputInSync()) return;
@@ -246,8 +277,8 @@ export class Revocation implements Reconciler {
 
 /** Returns true if the drift shows that the kernel has another version of the policy. Pods that came or went do not count. */
 function isOtherPolicy({ name, state }: DriftItem): boolean {
-  return (
-    /^ip6? (filter-cali-pr?[io]-|cali[46]0\w+-\w)/.test(name) ||
-    (state === "changed" && /^ip6? filter-cali-[tf][wh]-/.test(name))
-  );
+  const [, object = ""] = name.split(" ");
+  if (isSetName(object)) return true;
+  if (!object.startsWith(layered("filter", ""))) return false;
+  return ownerOfChain(object) !== undefined || (state === "changed" && isEndpointChain(object));
 }

@@ -48,7 +48,7 @@ export class RecheckPodsManager implements Manager {
   readonly #pods = new Map<string, Pod>();
   readonly #users = new Map<string, number>();
   readonly #dirty = new Set<string>();
-  /** What the dispatch chains were rendered from. */
+  /** The input of the last rendering of the dispatch chains. */
   #dispatchInput: unknown;
 
   constructor(

@@ -85,6 +85,11 @@ export function endpointChain(kind: keyof typeof ENDPOINT_PREFIX, direction: Dir
   return boundedName(ENDPOINT_PREFIX[kind][direction], interfaceName);
 }
 
+/** Returns true for the full name of a chain that applies the ordinary policy of a workload or a host endpoint. */
+export function isEndpointChain(name: string): boolean {
+  return /^[a-z]+-cali-[tf][wh]-/.test(name);
+}
+
 /** Returns the name of a workload's packet rate limit chain for one direction. */
 export function packetRateChain(direction: Direction, interfaceName: string): string {
   return boundedName(direction === "ingress" ? "cali-tr-" : "cali-fr-", interfaceName);
@@ -101,6 +106,11 @@ export function setName(family: 4 | 6, id: string): string {
   const prefix = family === 4 ? "cali40" : "cali60";
   if (!BARE_WORD.test(readable)) return boundedName(prefix, id, MAX_SET_NAME);
   return `${prefix}${readable}`.slice(0, MAX_SET_NAME);
+}
+
+/** Returns true for a result of {@link setName} whose ID has a kind, as those of selectors and Services have. */
+export function isSetName(name: string): boolean {
+  return /^cali[46]0\w+-\w/.test(name);
 }
 
 /** Returns the name of the interval set that stores an IP set's CIDRs. */

@@ -1,5 +1,5 @@
 /**
- * What happens to the packets of a denied connection. Related policies arrive one by one, often a default deny before its
+ * The chains that stop the packets of a denied connection. Related policies arrive one by one, often a default deny before its
  * allow rules, and a reset cannot be undone. So the packets are first only dropped, and the conntrack entry stays.
  *
  *     first denied packet ──> held ──35 s──> denied ──next TCP packet──> ended: both ends get resets
@@ -19,14 +19,13 @@ import {
   inSet,
   jump,
   marked,
-  match,
-  meta,
   notInSet,
   RETURN,
   verdict,
 } from "../statements.ts";
 import { isPodBridge } from "../workload-match.ts";
 import type { RecheckInput } from "./path-chains.ts";
+import { isUnknownPod } from "./pod-dispatch.ts";
 import { flowKey, forget, HAS_FLOW_KEY, headerKey, LEASE_KEY, pathKey, remember, STATE } from "./sets.ts";
 import { CLOSES, FLAG, hasFlag, IS_TCP, lacksFlags, NO_DATA_CHAIN } from "./tcp.ts";
 
@@ -87,10 +86,8 @@ function denyChain(name: string, reset: readonly Statement[], { config, family }
 
 /** Renders the chains that record a denied packet in the sets. */
 function trackingChains({ config, family }: RecheckInput): ChainState[] {
-  const { accept, drop } = config.marks;
   const flow = flowKey(family);
   const own = headerKey(family, "own");
-  const isUnknownPod = match(meta("mark"), "==", { kind: "masked", mask: accept + drop, value: drop });
   const track = [
     rule(inDirection("original"), jump(HOLD_CHAINS.dropReplyVerdict)),
     // If `held` is full, the rule ends there, so that no connection loses its grace period.
@@ -106,7 +103,7 @@ function trackingChains({ config, family }: RecheckInput): ChainState[] {
     rule(...hasFlag(FLAG.psh), forget(STATE.awaited, headerKey(family, "opposite"))),
     rule(...hasFlag(FLAG.fin), inSet(flow, STATE.held.name), remember(STATE.awaited, own)),
     // A pod whose endpoint is deleted will not live to retransmit the data before its FIN.
-    rule(isUnknownPod, ...hasFlag(FLAG.fin), remember(STATE.ended, flow)),
+    rule(isUnknownPod(config.marks), ...hasFlag(FLAG.fin), remember(STATE.ended, flow)),
     // A reset closes the conntrack entry, but a client that ignores it must not go on with a new one.
     rule(...hasFlag(FLAG.rst), remember(STATE.ended, flow)),
   ];

@@ -1,10 +1,10 @@
 import type { Family } from "@bulrush/ip";
 import type { Direction } from "@bulrush/model";
-import type { ChainState, RuleState } from "@bulrush/nftables";
-import type { DataplaneConfig } from "../../../../config/dataplane-config.ts";
+import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
+import type { DataplaneConfig, MarkBits } from "../../../../config/dataplane-config.ts";
 import type { WorkloadChains } from "../dispatch.ts";
 import { chain, layered, type RecheckLayer, rule } from "../layer.ts";
-import { equals, goto, inNet, notInSet, setMark } from "../statements.ts";
+import { equals, goto, inNet, match, meta, notInSet } from "../statements.ts";
 import type { Topology } from "../topology.ts";
 import { interfaceOn, isPodBridge, POD_SETS, workloadMatches } from "../workload-match.ts";
 import { addressAt, dispatchName, type Role, sideOf } from "./path-chains.ts";
@@ -27,8 +27,8 @@ export function podMaps(
 }
 
 /**
- * Renders the chain that applies the policy of the pod at one end of a connection, if there is one. For a pod without an
- * endpoint, it returns with the drop mark but without the accept mark.
+ * Renders the chain that applies the policy of the pod at one end of a connection, if there is one. It denies a pod without an
+ * endpoint, which {@link isUnknownPod} then matches.
  */
 export function podDispatch(input: PodDispatchInput, config: DataplaneConfig): ChainState {
   const { allowsUnknownPods, bySubnet, direction, family, layer, role, topology } = input;
@@ -40,9 +40,16 @@ export function podDispatch(input: PodDispatchInput, config: DataplaneConfig): C
   if (topology.podBridges) rules.push(rule(isPodBridge(side), { kind: "vmap", key: address, map: bridged }));
   for (const { bridge, cidr, target } of bySubnet)
     rules.push(rule(equals(interfaceOn(side), bridge), inNet(address, cidr), goto(layered(layer, target))));
-  const { accept, drop } = config.marks;
-  const markUnknown = { ...setMark(drop), mask: accept + drop };
   for (const matches of allowsUnknownPods ? [] : workloadMatches(side, config, topology, family, address))
-    rules.push(rule(...matches, notInSet(interfaceOn(side), POD_SETS.foreign), markUnknown));
+    rules.push(rule(...matches, notInSet(interfaceOn(side), POD_SETS.foreign), markUnknownPod(config.marks)));
   return chain(layer, dispatchName("workload", direction, role), rules);
+}
+
+/** A denial by a pod's policy leaves both marks, so the drop mark alone can stand for a pod without an endpoint. */
+function markUnknownPod({ accept, drop }: MarkBits): Statement {
+  return { kind: "set-mark", mask: accept + drop, value: drop };
+}
+
+export function isUnknownPod({ accept, drop }: MarkBits): Statement {
+  return match(meta("mark"), "==", { kind: "masked", mask: accept + drop, value: drop });
 }

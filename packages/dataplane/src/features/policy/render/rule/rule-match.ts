@@ -41,7 +41,7 @@ interface Draft extends RuleMatch {
  */
 const MAX_STATEMENTS = 24;
 
-/** What a rule also allows of the connections that are already open. Each function returns alternatives. */
+/** The extra matches of an Allow rule for connections that are already open. Each function returns alternatives. */
 export interface Leniency {
   /** Further members of an IP set. */
   readonly forSet: (id: string, operand: Operand) => Statement[][];
@@ -49,7 +49,7 @@ export interface Leniency {
   readonly forNames: (patterns: readonly string[]) => Statement[][];
 }
 
-/** What the matches of a rule are rendered from. */
+/** The input for rendering the matches of a rule. */
 export interface MatchContext {
   readonly fields: PacketFields;
   readonly sets: SetLookup;
