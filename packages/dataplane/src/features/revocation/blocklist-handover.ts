@@ -6,7 +6,7 @@
  *     upgrade:  0.4.0 has deleted the entries of denied UDP flows ──> their servers cannot reopen them for a minute
  */
 import type { Family } from "@bulrush/ip";
-import type { ConntrackFlow, FlowTuple } from "@bulrush/netlink";
+import type { ConntrackFlow } from "@bulrush/netlink";
 import { type ChainState, type RuleState, type SetShape, type Statement, Transaction } from "@bulrush/nftables";
 import type { ApplyContext, Host } from "../../core/reconciler.ts";
 import { DesiredTable } from "../../kernel/nftables/desired-table.ts";
@@ -160,7 +160,7 @@ function isListed(family: Family): Statement {
 /** Returns the elements that match a flow's packets in both directions, after DNAT and before SNAT. */
 function elementsOf({ original: client, protocol, reply: server }: ConntrackFlow): string[] {
   if (client.sourcePort === undefined) return [];
-  const element = (from: FlowTuple, to: FlowTuple): string =>
+  const element = (from: typeof client, to: typeof client): string =>
     [protocolLiteral({ number: protocol }), from.source, from.sourcePort, to.source, to.sourcePort].join(" . ");
   return [element(client, server), element(server, client)];
 }
