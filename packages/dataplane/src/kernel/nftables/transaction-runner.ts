@@ -85,7 +85,8 @@ export class TransactionRunner {
 
   /**
    * Runs a transaction while the drift watch is paused, and then tells the watch what other processes changed meanwhile.
-   * For a large transaction, only the ruleset's generation number is affordable, which names no table.
+   * For a large transaction, only the ruleset's generation number is affordable, which names no table. That number also
+   * decides if notifications were lost, as those of deleting a long chain can be.
    */
   #runUnwatched(transaction: Transaction, watch: DriftWatch): void {
     const { nft } = this.#options;
@@ -97,10 +98,11 @@ export class TransactionRunner {
         watch.resume();
       }
     };
-    if (countChanges(transaction) <= MAX_OBSERVED_CHANGES) return watch.onMissedChanges(nft.changesDuring(run));
     const before = nft.generation();
-    run();
-    if (nft.generation() - before > 1) watch.onMissedChanges(undefined);
+    let changed: ReadonlySet<string> | undefined;
+    if (countChanges(transaction) <= MAX_OBSERVED_CHANGES) changed = nft.changesDuring(run);
+    else run();
+    if (changed !== undefined || nft.generation() - before > 1) watch.onMissedChanges(changed);
   }
 }
 
