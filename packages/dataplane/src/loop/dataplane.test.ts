@@ -127,7 +127,7 @@ describe("createDataplane()", () => {
     });
 
     it("resolves send() only when its pass has ended, so that the next batch includes the latest changes", async () => {
-      host.nft.failReads(readError(), 2);
+      host.nft.failReads(readError(), 2, "calico");
       let isResolved = false;
       void dataplane.send(INITIAL_MESSAGES).then(() => (isResolved = true));
       await host.settle();
@@ -192,7 +192,7 @@ describe("createDataplane()", () => {
 
     it("retries a failed initial read before writing anything", async () => {
       const before = writes();
-      host.nft.failReads(readError(), 2);
+      host.nft.failReads(readError(), 2, "calico");
       dataplane = host.start();
       await host.send(dataplane, ...INITIAL_MESSAGES);
       assert.equal(writes(), before);

@@ -46,6 +46,7 @@ export class FakeNft implements NftConnection {
   #lastHandle = 0;
   #runErrors: Error[] = [];
   #readErrors: Error[] = [];
+  #unreadableTable: string | undefined;
   /** The committed transactions, oldest first, excluding changes made through {@link edit}. */
   readonly transactions: Transaction[] = [];
   /** The number of `readTable()` calls, including failed calls. */
@@ -103,7 +104,7 @@ export class FakeNft implements NftConnection {
 
   readTable(family: TableFamily, name: string, known?: KnownElements): TableReadback | undefined {
     this.reads++;
-    const injected = this.#readErrors.shift();
+    const injected = (this.#unreadableTable ?? name) === name ? this.#readErrors.shift() : undefined;
     if (injected !== undefined) throw injected;
     const table = this.#tables.get(tableKey({ family, name }));
     if (table === undefined) return undefined;
@@ -160,8 +161,9 @@ export class FakeNft implements NftConnection {
     for (let i = 0; i < times; i++) this.#runErrors.push(error);
   }
 
-  /** Makes the next `times` calls to `readTable()` throw `error`. */
-  failReads(error: Error, times = 1): void {
+  /** Makes the next `times` calls to `readTable()` throw `error`, or only those for `table`. */
+  failReads(error: Error, times = 1, table?: string): void {
+    this.#unreadableTable = table;
     for (let i = 0; i < times; i++) this.#readErrors.push(error);
   }
 
