@@ -114,6 +114,8 @@ spec:
                   type: string
                 interfaceExclude:
                   type: string
+                enforcementPaused:
+                  type: boolean
                 terminateDeniedConnections:
                   type: boolean
                 ipv6Support:

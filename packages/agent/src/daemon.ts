@@ -59,7 +59,8 @@ export async function runAgent(options: ProcessOptions): Promise<number> {
   const logger = switchableLogger(createLogger({ program: PROGRAM, outputs: [{ to: "stdout", level: "info" }] }));
   // Without a SIGUSR1 handler, Node.js would open its debugger port to every process on the host.
   process.on("SIGUSR1", () => logger.warn("Ignoring SIGUSR1: the agent does not support heap profiles"));
-  const local = readLocalSettings(options).loaded;
+  const localSettings = readLocalSettings(options);
+  const local = localSettings.loaded;
   if (isUnconfigured(local, options.env)) {
     process.stderr.write(unconfiguredMessage(PROGRAM, "FELIX_TYPHAADDR"));
     return 2;
@@ -80,7 +81,7 @@ export async function runAgent(options: ProcessOptions): Promise<number> {
     HealthEnabled ? serveHealth({ health, host, port, clock, logger }) : undefined,
   );
   shutdown.onStop("health server", () => healthServer.close());
-  const mode = isShadowMode(local) ? shadowMode : enterEnforcingMode(local.values, logger);
+  const mode = isShadowMode(local) ? shadowMode : enterEnforcingMode(localSettings, logger);
   const initial = await waitForValidSettings({
     clock,
     logger,

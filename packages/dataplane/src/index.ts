@@ -22,9 +22,9 @@ export {
   type Protection,
   type ProtectionProblem,
 } from "./api/protection.ts";
-export { bootGuardFile } from "./features/policy/boot-guard.ts";
+export { bootGuardFile, liftStartupBlocks } from "./features/policy/boot-guard.ts";
 export { blockWorkloads, type WorkloadScope } from "./features/policy/startup-block.ts";
-export { deleteTables, findHandOverTables, hasPolicyRules } from "./cleanup/hand-over.ts";
+export { deleteTables, findHandOverTables, hasAgentRules, hasPolicyRules } from "./cleanup/hand-over.ts";
 export { type HostFirewallReport, inspectHostFirewall } from "./features/iptables/inspect-host-firewall.ts";
 export { enforcementRecord } from "./features/policy/enforcement-record.ts";
 export { fallbackRules } from "./features/flow-evaluation/enforced-policy.ts";

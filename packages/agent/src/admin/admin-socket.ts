@@ -35,6 +35,8 @@ export interface AdminSocketOptions {
   readonly explain: (flow: FlowText, resolutions?: readonly Resolution[]) => HostExplanation | undefined;
   /** Returns the addresses that the local pods have resolved, or undefined until the dataplane has started. */
   readonly resolutions: () => Promise<readonly Resolution[]> | undefined;
+  /** Pauses or resumes the node. Returns the reason if that failed. Absent if the agent programs no rules. */
+  readonly setPaused?: (isPaused: boolean) => Promise<string | undefined>;
   /** Evaluates the agent's rules against current connections. Present only in shadow mode. */
   readonly shadow?: () => Promise<ShadowResult>;
 }
@@ -51,10 +53,17 @@ export interface AdminSocketOptions {
  *     GET /api/v1/rejected          policies that failed closed on this node, with the reasons
  *     GET /api/v1/shadow            connections that the agent would deny, in shadow mode
  *     GET /api/v1/standalone        the state of a standalone host, or null; `keys` adds what the agent has read
+ *     POST /api/v1/pause            lets denied traffic pass, and responds once the kernel does so
+ *     POST /api/v1/resume           the reverse
  */
 export function serveAdminSocket(options: AdminSocketOptions): () => Promise<void> {
   const { clock, logger, path, shadow } = options;
   const notEnforcing = shadow && textReply(409, "The agent is in shadow mode and programs no rules\n");
+  const setPaused = async (isPaused: boolean): Promise<Reply> => {
+    if (options.setPaused === undefined) return textReply(409, "This agent programs no rules\n");
+    const problem = await options.setPaused(isPaused);
+    return problem === undefined ? jsonReply({ isPaused }) : textReply(409, `${problem}\n`);
+  };
   const routes: Routes = {
     "/api/v1/dns": async () => notEnforcing ?? jsonReply(await options.resolutions()),
     "/api/v1/drift": async () => notEnforcing ?? jsonReply(await options.inspect()),
@@ -77,6 +86,8 @@ export function serveAdminSocket(options: AdminSocketOptions): () => Promise<voi
       return "problem" in result ? textReply(503, `${result.problem}\n`) : jsonReply(result);
     },
     "/api/v1/standalone": (query) => jsonReply(options.standalone(query.has("keys")) ?? null),
+    "POST /api/v1/pause": () => setPaused(true),
+    "POST /api/v1/resume": () => setPaused(false),
   };
   const server = serveUnixSocket(path, { name: "admin", handler: simpleRouter(routes, logger), clock, logger });
   return () => server.close();

@@ -23,6 +23,8 @@ export interface AgentHandle {
   standalone(withKeys: boolean): StandaloneReport | undefined;
   /** Sends the node report to Typha. A shadow agent enforces nothing, so it reports only the other components' notices. */
   reportNode(): void;
+  /** Replaces the setting `EnforcementPaused`, or with `undefined` returns to it. The kernel follows shortly afterward. */
+  overridePause(override: boolean | undefined): Promise<void>;
   /** Replaces the pod sandboxes that the container runtime has on this host. */
   setSandboxes(sandboxes: readonly Sandbox[]): void;
   /** States that a new pod is waiting for the stream. See `SyncClient.expectPod`. Returns undefined without Typha. */

@@ -11,6 +11,7 @@ import {
 } from "@bulrush/config";
 import type { Logger } from "@bulrush/runtime";
 import { AgentError } from "../errors.ts";
+import { pausingSource, pausingSourceAtStart, readPauseSwitch } from "../pause/pause-switch.ts";
 import { type LocalSettings, saveLastGood } from "./local-settings.ts";
 
 /**
@@ -29,7 +30,9 @@ export class EffectiveSettings {
   readonly #local: LocalSettings;
   readonly #logger: Logger;
   readonly #saves = pLimit(1);
+  #initial: LoadedConfig<FelixConfig>;
   #committed: LoadedConfig<FelixConfig> | undefined;
+  #pauseOverride: boolean | undefined;
   /** Messages of the current configuration problems, kept so that a persistent problem is logged only once. */
   #logged: ReadonlySet<string> = new Set();
 
@@ -37,11 +40,34 @@ export class EffectiveSettings {
     this.#local = local;
     this.#logger = logger;
     this.#logProblems(local.loaded);
+    this.#pauseOverride = readPauseSwitch(local.loaded.values.StateDir);
+    this.#initial = this.#withPause(local.loaded, this.pausedBy);
   }
 
   /** The effective settings. Datastore settings are not included until the first {@link commit}. */
   get current(): LoadedConfig<FelixConfig> {
-    return this.#committed ?? this.#local.loaded;
+    return this.#committed ?? this.#initial;
+  }
+
+  /** The source of the setting `EnforcementPaused`, if it is true there. */
+  get pausedBy(): string | undefined {
+    return this.#committed ? pausingSource(this.#committed.origins) : pausingSourceAtStart(this.#local);
+  }
+
+  /** The value with which the node's own switch replaces that setting, if any. */
+  get pauseOverride(): boolean | undefined {
+    return this.#pauseOverride;
+  }
+
+  /** Sets {@link pauseOverride} at once. Returns true if that has changed the committed settings. */
+  overridePause(override: boolean | undefined): boolean {
+    const wasPaused = this.current.values.EnforcementPaused;
+    this.#pauseOverride = override;
+    const loaded = this.#withPause(this.current, this.pausedBy);
+    if (loaded.values.EnforcementPaused === wasPaused) return false;
+    if (this.#committed === undefined) this.#initial = loaded;
+    else this.#committed = loaded;
+    return this.#committed !== undefined;
   }
 
   /**
@@ -50,7 +76,8 @@ export class EffectiveSettings {
    */
   propose(layers: readonly ConfigLayer[]): SettingsChange {
     const { sources } = this.#local;
-    const loaded = loadFelixConfig({ ...sources, layers, lastGood: this.#committed?.origins ?? sources.lastGood });
+    const read = loadFelixConfig({ ...sources, layers, lastGood: this.#committed?.origins ?? sources.lastGood });
+    const loaded = this.#withPause(read, pausingSource(read.origins));
     this.#logProblems(loaded);
     const before = (this.#committed ?? loaded).values;
     const reload = new Set<ReloadClass>();
@@ -62,6 +89,8 @@ export class EffectiveSettings {
       changed[name] = origin === undefined ? "(default)" : `${origin.text} (${origin.source})`;
       reload.add(setting.reload);
     }
+    // The node's own switch can hide this change, which decides what happens when that switch is cleared.
+    if (this.#committed !== undefined && pausingSource(read.origins) !== this.pausedBy) reload.add("process");
     return { loaded, reload, changed };
   }
 
@@ -78,6 +107,13 @@ export class EffectiveSettings {
   /** Resolves when the committed settings are on disk. */
   flush(): Promise<void> {
     return this.#saves(() => {});
+  }
+
+  #withPause(loaded: LoadedConfig<FelixConfig>, pausedBy: string | undefined): LoadedConfig<FelixConfig> {
+    return {
+      ...loaded,
+      values: { ...loaded.values, EnforcementPaused: this.#pauseOverride ?? pausedBy !== undefined },
+    };
   }
 
   #logProblems({ warnings, errors }: LoadedConfig<FelixConfig>): void {

@@ -13,7 +13,7 @@ function setUp(reload: string, canRebuild: boolean): { reloader: SettingsReloade
   const events: string[] = [];
   const change = { reload: new Set([reload]), changed: [], loaded: {} } as unknown as SettingsChange;
   const reloader = new SettingsReloader({
-    settings: { propose: () => change, commit() {} },
+    settings: { propose: () => change, commit() {}, current: change.loaded, overridePause: () => false },
     logger: silentLogger,
     shutdown: { signal: new AbortController().signal, request: ({ exitCode }) => void events.push(`exit ${exitCode}`) },
     onSettings: () => events.push("settings"),
@@ -49,7 +49,7 @@ test("ignores settings from when the datastore stops being ready until a graph r
   reloader.onDatastoreNotReady();
   reloader.onConfig(MESSAGE);
   await nextTurn();
-  assert.deepEqual([events, reloader.isPaused], [["graph"], true]);
+  assert.deepEqual([events, reloader.awaitsDatastore], [["graph"], true]);
   reloader.onGraphRunning();
   reloader.onConfig(MESSAGE);
   await nextTurn();

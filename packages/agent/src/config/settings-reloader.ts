@@ -9,13 +9,13 @@ import type { EffectiveSettings, SettingsChange } from "./effective-settings.ts"
 export const EXIT_RESTART = 129;
 
 interface SettingsReloaderOptions {
-  readonly settings: Pick<EffectiveSettings, "propose" | "commit">;
+  readonly settings: Pick<EffectiveSettings, "propose" | "commit" | "current" | "overridePause">;
   readonly logger: Logger;
   readonly shutdown: Pick<Shutdown, "request" | "signal">;
   /** Receives the effective settings after each change. */
   readonly onSettings: (values: FelixConfig) => void;
-  /** Replaces the dataplane with one that has these settings. */
-  readonly reconfigureDataplane: (values: FelixConfig) => Promise<unknown>;
+  /** Replaces the dataplane with one that has the current settings. */
+  readonly reconfigureDataplane: () => Promise<unknown>;
   /** Returns whether the graph's input is on disk, so that `rebuildGraph` can read it. */
   readonly canRebuildGraph: () => boolean;
   /** Rebuilds the calculation graph and the dataplane. Resolves with false if the input could not be read. */
@@ -37,15 +37,15 @@ export class SettingsReloader {
   #pendingReloads = 0;
   /** Marks the newest sequence number. */
   #deferredMark: (() => void) | undefined;
-  #isPaused = false;
+  #awaitsDatastore = false;
 
   constructor(options: SettingsReloaderOptions) {
     this.#options = options;
   }
 
   /** True while a running agent waits for a locked or rebuilt datastore to become ready. */
-  get isPaused(): boolean {
-    return this.#isPaused;
+  get awaitsDatastore(): boolean {
+    return this.#awaitsDatastore;
   }
 
   onConfig(message: ConfigUpdate): void {
@@ -55,7 +55,7 @@ export class SettingsReloader {
   onEncapsulation(encapsulation: Encapsulation): void {
     this.#enqueue(async () => {
       const current = this.#options.encapsulation();
-      if (this.#isPaused || current === undefined || isDeepStrictEqual(current, encapsulation)) return;
+      if (this.#awaitsDatastore || current === undefined || isDeepStrictEqual(current, encapsulation)) return;
       await this.#rebuild("encapsulation changed", { encapsulation });
     });
   }
@@ -64,16 +64,24 @@ export class SettingsReloader {
     const { canRebuildGraph, logger, shutdown } = this.#options;
     logger.warn("The datastore is no longer ready");
     if (!canRebuildGraph()) shutdown.request({ reason: "datastore not ready", exitCode: 1 });
-    else if (!this.#isPaused) {
+    else if (!this.#awaitsDatastore) {
       // A restarted agent would have no dataplane until the datastore is ready, and could not revert an unconfirmed
       // change. So keep running, and build a calculation graph that waits for the ready flag.
-      this.#isPaused = true;
+      this.#awaitsDatastore = true;
       this.#enqueue(() => this.#rebuild("datastore not ready", {}));
     }
   }
 
+  /** Applies the node's own pause switch. It does not wait for a queued reload, which may wait for the datastore. */
+  async overridePause(override: boolean | undefined): Promise<void> {
+    const { onSettings, reconfigureDataplane, settings } = this.#options;
+    if (!settings.overridePause(override)) return;
+    onSettings(settings.current.values);
+    await reconfigureDataplane();
+  }
+
   onGraphRunning(): void {
-    this.#isPaused = false;
+    this.#awaitsDatastore = false;
   }
 
   /** Calls `mark` once no reload is queued, unless a later call replaces it. */
@@ -91,7 +99,7 @@ export class SettingsReloader {
   }
 
   async #applyConfig(message: ConfigUpdate): Promise<void> {
-    if (this.#isPaused) return;
+    if (this.#awaitsDatastore) return;
     const { logger, reconfigureDataplane, settings } = this.#options;
     const change = settings.propose(datastoreLayers(message.source_to_raw_config));
     const fields = { settings: change.changed };
@@ -99,7 +107,7 @@ export class SettingsReloader {
     else if (change.reload.has("graph")) await this.#rebuild("config changed", fields);
     else if (change.reload.size > 0) {
       this.#commit(change);
-      if (change.reload.has("dataplane")) await reconfigureDataplane(change.loaded.values);
+      if (change.reload.has("dataplane")) await reconfigureDataplane();
       logger.info("Reloaded settings", fields);
     }
   }
@@ -132,7 +140,7 @@ export class SettingsReloader {
     const isRebuilt = canRebuildGraph() && (await rebuildGraph());
     if (shutdown.signal.aborted) return;
     if (!isRebuilt) this.#restart(reason, fields);
-    else if (!this.#isPaused) logger.info("Rebuilt the calculation graph", { reason, ...fields });
+    else if (!this.#awaitsDatastore) logger.info("Rebuilt the calculation graph", { reason, ...fields });
   }
 
   #restart(reason: string, fields: LogFields): void {

@@ -21,6 +21,8 @@ interface Controller extends AgentListener {
   stop(): void | Promise<void>;
   /** Lists the notices for the node report. */
   notices?(): readonly NodeProblem[];
+  /** Makes the controller read its inputs again. */
+  wake?(): void;
 }
 
 interface ControllerContext extends ModeContext {
@@ -30,6 +32,8 @@ interface ControllerContext extends ModeContext {
    */
   readonly config: FelixConfig;
   readonly hasRules: () => boolean;
+  /** See `AgentHandle.syncProblem`. */
+  readonly syncProblem: () => string | undefined;
   /** Called when a controller's notices change. */
   readonly onNotices: () => void;
 }
@@ -66,6 +70,8 @@ export function createControllers(context: ControllerContext): Record<string, Co
         );
       },
     });
-  if (config.CNIConfDir !== "") controllers["CNI"] = new CniController({ ...context, hadRules: context.hasRules() });
+  const isPaused = (): boolean => context.settings.current.values.EnforcementPaused;
+  if (config.CNIConfDir !== "")
+    controllers["CNI"] = new CniController({ ...context, hadRules: context.hasRules(), isPaused });
   return controllers;
 }

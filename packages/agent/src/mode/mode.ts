@@ -17,7 +17,7 @@ export interface ModeContext extends Pick<ProcessOptions, "env">, DaemonRuntime 
 export interface ModeComponents
   extends Pick<AgentOptions, "startDataplane" | "state" | "hasRules" | "listeners" | "notices"> {
   /** Called once, before the agent starts. Returns the mode's handlers for the admin socket. */
-  readonly attach: (agent: AgentHandle) => Pick<AdminSocketOptions, "inspect" | "shadow">;
+  readonly attach: (agent: AgentHandle) => Pick<AdminSocketOptions, "inspect" | "setPaused" | "shadow">;
 }
 
 /** Creates the components of a mode, once the settings are valid. They register their own shutdown steps. */

@@ -4,7 +4,6 @@ import { test } from "node:test";
 import { openNftConnection, Transaction } from "@bulrush/nftables";
 import { kernelTests, recordingLogger, tempDirectory, waitFor } from "@bulrush/testkit";
 import { EXIT_RESTART } from "../config/settings-reloader.ts";
-import { EffectiveSettings } from "../config/effective-settings.ts";
 import { readLocalSettings } from "../config/local-settings.ts";
 import { agentRig, readyFlag } from "../testing/agent-rig.ts";
 import { enterEnforcingMode } from "./enforcing-mode.ts";
@@ -32,18 +31,18 @@ kernelTests(import.meta.filename, () => {
     t.after(() => nft.close());
     const logger = recordingLogger();
     const env = { FELIX_FELIXHOSTNAME: "h", FELIX_STATEDIR: tempDirectory() };
-    const { values } = new EffectiveSettings(readLocalSettings({ env, configFile: "/dev/null" }), logger).current;
+    const local = readLocalSettings({ env, configFile: "/dev/null" });
     // The kernel answers ENOENT for a rule in a missing chain, as it does for a missing expression.
     const addRule: Transaction["addRule"] = function (this: Transaction, table, chain, rule) {
       const isRefused = rule.statements.some(({ kind }) => kind === "notrack");
       return this.push({ kind: "add-rule", table, chain: isRefused ? "missing" : chain, rule });
     };
     const smallerKernel = t.mock.method(Transaction.prototype, "addRule", addRule);
-    enterEnforcingMode(values, logger);
+    enterEnforcingMode(local, logger);
     assert.deepEqual([nft.tables(), readdirSync(env.FELIX_STATEDIR)], [[], []]);
 
     smallerKernel.mock.restore();
-    enterEnforcingMode(values, logger);
+    enterEnforcingMode(local, logger);
     assert.notDeepEqual(nft.tables(), []);
   });
 });

@@ -1,6 +1,7 @@
 import pLimit from "p-limit";
 import { type CancelTimer, must } from "@bulrush/base";
-import { createShadowDataplane, dataplaneConfig, shadowConnections } from "@bulrush/dataplane";
+import { createShadowDataplane, dataplaneConfig, hasAgentRules, shadowConnections } from "@bulrush/dataplane";
+import type { NodeProblem } from "@bulrush/proto";
 import type { ShadowResult } from "../admin/admin-socket.ts";
 import type { AgentHandle } from "../api/agent-handle.ts";
 import type { Mode, ModeContext } from "./mode.ts";
@@ -17,29 +18,59 @@ const MAX_LOGGED = 10;
 export const shadowMode: Mode = (context) => {
   let attached: AgentHandle | undefined;
   const state = () => must(attached?.dataplane, "the dataplane of a running agent").state;
+  let notices = findFrozenRules(context);
   return {
+    notices: () => notices,
     startDataplane: (config, events) =>
       Promise.resolve(createShadowDataplane({ config, clock: context.clock, state }, events)),
     attach(agent) {
       attached = agent;
-      context.logger.info("Running in shadow mode; this agent enforces nothing");
-      const reporter = new ShadowReporter(agent, context);
+      context.logger.info("Running in shadow mode; this agent programs no rules");
+      for (const { message, remedy } of notices) context.logger.warn(message, { remedy });
+      const reporter = new ShadowReporter(agent, context, () => {
+        if (notices.length === 0) return;
+        notices = findFrozenRules(context);
+        agent.reportNode();
+      });
       context.shutdown.onStop("shadow reports", () => reporter.stop());
       return { inspect: () => undefined, shadow: () => reporter.report() };
     },
   };
 };
 
+/**
+ * @problem FrozenRules An agent in shadow mode has found the rules of an enforcing agent. They still apply, but follow no
+ * change of policy, and block new pods. Remedy: Turn shadow mode off. To stop enforcing, then run `bulrushctl pause`.
+ */
+function findFrozenRules({ logger, settings }: ModeContext): NodeProblem[] {
+  try {
+    if (!hasAgentRules()) return [];
+  } catch (error) {
+    logger.warn("Failed to check for existing nftables rules", { error });
+    return [];
+  }
+  return [
+    {
+      kind: "FrozenRules",
+      subject: settings.current.values.FelixHostname,
+      message: "The rules of an earlier agent still apply, but an agent in shadow mode does not update them",
+      remedy: "Turn shadow mode off. To stop enforcing, then run bulrushctl pause",
+    },
+  ];
+}
+
 /** Evaluates the host's connections on request and periodically, one evaluation at a time. */
 class ShadowReporter {
   readonly #agent: AgentHandle;
   readonly #context: ModeContext;
+  readonly #onInterval: () => void;
   readonly #queue = pLimit(1);
   /** Number of denied connections in the latest evaluation. NaN if that evaluation had no result. */
   #denied = Number.NaN;
   #cancel: CancelTimer = () => {};
 
-  constructor(agent: AgentHandle, context: ModeContext) {
+  constructor(agent: AgentHandle, context: ModeContext, onInterval: () => void) {
+    this.#onInterval = onInterval;
     this.#agent = agent;
     this.#context = context;
     context.metrics.gaugeFrom(
@@ -84,6 +115,7 @@ class ShadowReporter {
 
   async #log(): Promise<void> {
     const { logger } = this.#context;
+    this.#onInterval();
     try {
       const result = await this.report();
       if ("problem" in result || result.denied.length === 0) return;

@@ -1,6 +1,5 @@
 import { Backoff, messageOf, sleep } from "@bulrush/base";
 import { guardLimits, probeGraphConfig, probeSettings } from "@bulrush/calc";
-import type { FelixConfig } from "@bulrush/config";
 import { type Budget, DEFAULT_BUDGET } from "@bulrush/convert";
 import { type DataplaneConfig, dataplaneConfig, type DataplaneEvents, type DataplaneInputs } from "@bulrush/dataplane";
 import type { Update } from "@bulrush/model";
@@ -99,6 +98,8 @@ export class DataplaneStage {
     const { graph, encapsulation } = probeGraphConfig(probe, values);
     this.#state = { phase: "running", dataplane, encapsulation };
     this.#options.onPrepared(dataplane);
+    // The node was paused or resumed while the dataplane was starting.
+    if (settings.current.values !== values) await this.reconfigure();
     const mark = (sequence: number): void => {
       this.#updateInputs();
       reloader.markAfterReloads(() => dataplane.mark(sequence));
@@ -110,9 +111,9 @@ export class DataplaneStage {
     };
   }
 
-  /** Applies new settings to a running dataplane. Retries until that succeeds or the agent shuts down. */
-  reconfigure(values: FelixConfig): Promise<void> {
-    return this.#retry(async () => this.live?.reconfigure(dataplaneConfig(values)));
+  /** Applies the current settings to a running dataplane. Retries until that succeeds or the agent shuts down. */
+  reconfigure(): Promise<void> {
+    return this.#retry(async () => this.live?.reconfigure(dataplaneConfig(this.#options.settings.current.values)));
   }
 
   /**

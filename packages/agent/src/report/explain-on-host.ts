@@ -57,6 +57,7 @@ export function explainOnHost(text: FlowText, host: ExplainedHost): HostExplanat
   if ("problem" in targets) return targets;
   const parsed = parseFlow(targets.flows[0] ?? text, ends);
   const blocked = notices.filter(({ kind }) => kind === "BlockedPod");
+  const paused = notices.filter(({ kind }) => kind === "EnforcementPaused");
   const unprotected = problems.filter(({ kind }) => kind === "UnprotectedHost");
   if ("problem" in parsed) {
     const named = blocked.filter(({ subject }) => subject === text.from || subject === text.to);
@@ -91,7 +92,7 @@ export function explainOnHost(text: FlowText, host: ExplainedHost): HostExplanat
     ];
     return {
       verdict: {
-        ...withProblems(verdict, state, parsed.flow, [...problems, ...blocked]),
+        ...withProblems(verdict, state, parsed.flow, [...problems, ...blocked, ...paused]),
         ...(notes.length > 0 && { notes }),
       },
     };

@@ -14,6 +14,8 @@ import {
 
 /** Most nodes have the same notices of these kinds, so each lists only a few. */
 const LISTED_KINDS = [
+  "EnforcementPaused",
+  "FrozenRules",
   "StartupTaintKept",
   "StateNotSaved",
   "UploadFailing",
@@ -50,7 +52,8 @@ export function nodeReport(
       policy: truncateText(objectName(rejection), limits.policy),
       reason: truncateText(rejection.reason, limits.reason),
     }));
-  const unprotectedPods = countUnprotected(protection);
+  const isPaused = notices.some(({ kind }) => kind === "EnforcementPaused");
+  const unprotectedPods = isPaused ? protection.workloads : countUnprotected(protection);
   const omitted = rejections.length - rejected.length;
   const report = { flowLogs, protection: protectionReport(protection), unprotectedPods, rejected, omitted };
   const all = stateError === "" ? notices : [...notices, stateNotSaved(stateError)];

@@ -35,6 +35,11 @@ export const STARTING_FILE = "starting";
 export const SCOPE_FILE = "workloads.json";
 /** A marker file that exists while Typha's last word was that the cluster has no policy. */
 export const NO_POLICY_FILE = "no-policy";
+/** The marker files of the node's pause switch. See pause/pause-switch.ts. */
+export const PAUSED_FILE = "paused";
+export const RESUMED_FILE = "resumed";
+/** A marker file that exists while the next boot should find the CNI gate. */
+export const GATE_PLACED_FILE = "gate-placed";
 /** Name of the file that stores the addresses of the agent's servers as JSON. */
 export const SERVERS_FILE = "servers.json";
 /** Name of the directory in which the file datastore saves the last good version of each manifest. */
@@ -128,6 +133,9 @@ export async function listStateFiles(directory: string): Promise<string[]> {
     TEMPORARY_FILE,
     STARTING_FILE,
     NO_POLICY_FILE,
+    PAUSED_FILE,
+    RESUMED_FILE,
+    GATE_PLACED_FILE,
     ...[SCOPE_FILE, SERVERS_FILE].flatMap((name) => [name, temporaryPath(name)]),
     ...journals,
     ...(await listSetAside(directory)),

@@ -82,6 +82,11 @@ export type ProtectionProblem = NodeProblem<(typeof PROTECTION_PROBLEM_KINDS)[nu
 /** Every kind of {@link PodNotice}. These are also the `kind` label values of the agent's metric. */
 export const POD_NOTICE_KINDS = [
   /**
+   * The node lets all traffic pass that policy denies. Remedy: Run `bulrushctl resume`. See
+   * docs/how-to/troubleshooting.md#pause-enforcement.
+   */
+  "EnforcementPaused",
+  /**
    * The agent drops some or all of a pod's traffic for a reason other than policy. Remedy: If the agent has not
    * received the pod, restore its connection to Typha. If another pod's status still has the address, delete that pod
    * if it no longer runs. If an interface is unknown, check the chart value `cni.resultDir`. Otherwise, wait for the

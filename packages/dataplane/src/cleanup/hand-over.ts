@@ -25,6 +25,15 @@ export function hasPolicyRules(): boolean {
   return filters(TABLE_NAME) || filters(standbyName(TABLE_NAME)) || hasFelixIptablesRules(kernel);
 }
 
+/** Returns true if the rules of a Bulrush agent filter packets. Throws a CodedError if the kernel cannot be read. */
+export function hasAgentRules(): boolean {
+  using kernel = closing(openHostKernel());
+  // Felix uses the same table, but has no chain of this name.
+  return [TABLE_NAME, standbyName(TABLE_NAME)].some(
+    (name) => kernel.nft.isActive("ip", name) && hasHookedRules(kernel.nft, name, "filter-POSTROUTING-LATE"),
+  );
+}
+
 function hasHookedRules(nft: NftConnection, table: string, name: string): boolean {
   const chain = nft.readChain("ip", table, name);
   return chain?.base !== undefined && chain.rules.length > 0;

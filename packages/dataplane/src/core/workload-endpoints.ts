@@ -106,17 +106,27 @@ export class WorkloadEndpoints {
   readonly #byKey = new Map<string, LocalWorkload>();
   readonly #bridged = new Map<string, BridgedWorkload>();
   readonly #claims = new Map<string, string[]>();
-  #allowsUnknownPods = false;
+  readonly #isPaused: boolean;
+  #hasNoPolicy = false;
 
-  /** True while pods without an endpoint have a network, because the cluster has no policy. */
+  constructor(isPaused = false) {
+    this.#isPaused = isPaused;
+  }
+
+  /** True while the cluster has no policy, unless `AlwaysFailClosed` is set. */
+  get hasNoPolicy(): boolean {
+    return this.#hasNoPolicy;
+  }
+
+  /** True while pods without an endpoint have a network. */
   get allowsUnknownPods(): boolean {
-    return this.#allowsUnknownPods;
+    return this.#hasNoPolicy || this.#isPaused;
   }
 
   onUpdate(message: ToDataplane): void {
     if (message.msg === "WorkloadEndpointUpdate") this.put({ id: message.id, endpoint: message.endpoint });
     else if (message.msg === "WorkloadEndpointRemove") this.#remove(workloadKey(message.id));
-    else if (message.msg === "UnknownPodsUpdate") this.#allowsUnknownPods = message.areAllowed;
+    else if (message.msg === "UnknownPodsUpdate") this.#hasNoPolicy = message.areAllowed;
   }
 
   /** Returns the endpoint with a {@link workloadKey}. */

@@ -15,7 +15,7 @@ export {
 export { CONTROL_PLANE_PORTS, STANDALONE_FAILSAFE_PORTS } from "./felix/standalone.ts";
 export { FELIX_TABLE, type FelixConfig } from "./felix/table.ts";
 export type { FailsafePort } from "./felix/types.ts";
-export { changedSettings, loadConfig, type LoadedConfig, requestsUnsupported } from "./load.ts";
+export { changedSettings, loadConfig, type LoadedConfig, parseSetting, requestsUnsupported } from "./load.ts";
 export type { ReloadClass, SettingsTable, ValuesOf } from "./setting.ts";
 export type { ConfigLayer, ConfigOrigin, ConfigSources } from "./sources.ts";
 export {

@@ -205,7 +205,7 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
     counters.conntrackScans++;
     try {
       for (const part of kernel.conntrack.flowsOf([...addresses.keys()])) {
-        const judges = !config.TerminateDeniedConnections && part.length > 0;
+        const judges = !config.TerminateDeniedConnections && !config.EnforcementPaused && part.length > 0;
         const evaluator = judges ? new FlowEvaluator(this.#enforced.inputs()) : undefined;
         for (const entry of part) {
           const { flow } = entry;

@@ -123,7 +123,7 @@ export class EnforcedPolicy {
     };
     return {
       ...this.#cluster,
-      allowsUnknownPods: this.#host.endpoints.allowsUnknownPods,
+      allowsUnknownPods: this.#host.endpoints.hasNoPolicy,
       policies: {
         get: (text) => {
           const found = this.#policies.get(text);

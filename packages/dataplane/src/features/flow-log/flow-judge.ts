@@ -155,7 +155,8 @@ export class FlowJudge {
     const [from, to] = direction === "egress" ? [pod, peer] : [peer, pod];
     const pods = { from: from?.workload, to: to?.workload };
     const found = this.evaluator.decideEnd(flow, direction, pods);
-    if (this.#options.config.ShadowMode)
+    const { EnforcementPaused, ShadowMode } = this.#options.config;
+    if (ShadowMode || (EnforcementPaused && found?.verdict === "deny"))
       return { decision: ALLOWED, ...(found && { staged: describe(found, direction) }) };
     // The kernel's verdict stands if the model differs, as for a connection that an earlier policy admitted.
     const isLog = typeof origin === "object" && origin.verdict === "log";

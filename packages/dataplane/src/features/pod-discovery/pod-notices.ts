@@ -13,7 +13,7 @@ export type DelayedNotice = PodNotice & { readonly delayMs?: number };
 /** Describes what happens to a pod that has no endpoint. It is not blocked while the cluster has no policy. */
 function consequence(isBlocked: boolean): { readonly kind: PodNotice["kind"]; readonly effect: string } {
   if (isBlocked) return { kind: "BlockedPod", effect: "has no network" };
-  return { kind: "UnknownPod", effect: "will lose its network with the cluster's first policy" };
+  return { kind: "UnknownPod", effect: "will lose its network once the node enforces a policy" };
 }
 
 export function departedPod({ addresses, workload }: MatchedSandbox, isBlocked: boolean): DelayedNotice {

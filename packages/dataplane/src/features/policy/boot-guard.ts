@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import { messageOf } from "@bulrush/base";
-import { type ChainState, formatRuleset, type Statement, type TableState } from "@bulrush/nftables";
+import { type ChainState, formatRuleset, type NftConnection, type Statement, type TableState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
-import { planSync } from "../../kernel/nftables/keep-hooks.ts";
+import { planEmptying, planSync } from "../../kernel/nftables/keep-hooks.ts";
 import { TABLE_NAME } from "../../kernel/nftables/tables.ts";
 import { hasInterfaces, type InterfaceAssignment } from "./managers/host-endpoint-match.ts";
 import type { HostEndpointsManager } from "./managers/host-endpoints-manager.ts";
@@ -11,7 +11,7 @@ import { failsafeChains } from "./render/failsafe-chains.ts";
 import { rule } from "./render/layer.ts";
 import { dropAs, dropChain } from "./render/named-drop.ts";
 import { ACCEPT, equals, established, meta, verdict } from "./render/statements.ts";
-import { TemporaryRulesRemoval } from "./startup-block.ts";
+import { STARTUP_TABLE, TemporaryRulesRemoval } from "./startup-block.ts";
 
 export const BOOT_TABLE: string = `${TABLE_NAME}-boot`;
 const DROP_CHAIN = dropChain("boot-guard");
@@ -33,7 +33,7 @@ export function bootGuardFile(stateDirectory: string): string {
 /**
  * Maintains the boot guard: an `nft -f` script that closes the interfaces of host endpoints, except for failsafe ports.
  * The service manager loads it before it starts the agent on a kernel without rules, so the host stays closed if the
- * agent fails. The file exists while the host has host endpoints.
+ * agent fails. The file exists while the host has host endpoints and is not paused.
  *
  * Must run after policy is programmed, because it empties the guard's table.
  */
@@ -84,9 +84,9 @@ export class BootGuard implements Reconciler {
   apply(context: ApplyContext): void {
     const { config } = this.#host;
     const { match } = this.#endpoints;
-    const isProtected = hasInterfaces(match);
+    const isProtected = hasInterfaces(match) && !config.EnforcementPaused;
     // A host that gets its name from DHCP has another one early in the boot. That must not open it.
-    if (!isProtected && this.#otherHostname !== undefined) return;
+    if (!isProtected && !config.EnforcementPaused && this.#otherHostname !== undefined) return;
     this.#otherHostname = undefined;
     this.#removal.apply(context);
     if (config.StateDir === "" || match === this.#savedMatch) return;
@@ -105,6 +105,14 @@ export class BootGuard implements Reconciler {
       this.#host.log("warn", "Failed to update the boot guard", { path, error: messageOf(error) });
       this.#savedMatch = match;
     }
+  }
+}
+
+/** Empties the tables that stand in for policy until the first ruleset. Throws an NftError. */
+export function liftStartupBlocks(nft: NftConnection): void {
+  for (const name of [STARTUP_TABLE, BOOT_TABLE]) {
+    const removal = planEmptying(nft.readTable("inet", name));
+    if (!removal.isEmpty) nft.run(removal);
   }
 }
 

@@ -1,6 +1,7 @@
 import { messageOf } from "@bulrush/base";
 import type { ToDataplane } from "@bulrush/proto";
 import type { DriftItem } from "../../api/drift-report.ts";
+import type { PodNotice } from "../../api/protection.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { Listeners } from "../../kernel/listeners.ts";
 import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
@@ -98,6 +99,7 @@ export class PolicyReconciler implements Reconciler {
     context.requeueAt(renewalAtMs);
     context.requeueAt(this.programmer.nextRefreshStepAtMs);
     this.#reportFailures(context);
+    if (this.#host.config.EnforcementPaused) context.notices.push(pauseNotice(this.#host.config.FelixHostname));
     // Set the repair report without updating the drift counters, which `RulesetProgrammer` has already done. For a
     // deleted table, the counters include every object in it, while the report lists only the table.
     Object.assign(repair, this.#watch.takeRepair());
@@ -143,4 +145,13 @@ export class PolicyReconciler implements Reconciler {
       log("warn", "Failed to move the ruleset to the standby tables", { error: messageOf(error) });
     }
   }
+}
+
+function pauseNotice(hostname: string): PodNotice {
+  return {
+    kind: "EnforcementPaused",
+    subject: hostname,
+    message: "Enforcement is paused, so traffic that policy denies passes",
+    remedy: "Run bulrushctl resume",
+  };
 }

@@ -11,7 +11,7 @@ import { RulesetManagers } from "./managers/ruleset-managers.ts";
  * address get no chains.
  */
 export function renderRuleset(messages: Iterable<ToDataplane>, config: DataplaneConfig): TableState[] {
-  const endpoints = new WorkloadEndpoints();
+  const endpoints = new WorkloadEndpoints(config.EnforcementPaused);
   const managers = new RulesetManagers({ config, endpoints, interfaces: new Interfaces(), log: () => undefined });
   for (const message of messages) {
     endpoints.onUpdate(message);

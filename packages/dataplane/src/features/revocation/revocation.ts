@@ -9,7 +9,7 @@ import { TABLE_NAME } from "../../kernel/nftables/tables.ts";
 import type { EnforcedPolicy } from "../flow-evaluation/enforced-policy.ts";
 import { FlowEvaluator } from "../flow-evaluation/flow-evaluator.ts";
 import type { PolicyReconciler } from "../policy/policy-reconciler.ts";
-import { layered } from "../policy/render/layer.ts";
+import { type Layer, layered } from "../policy/render/layer.ts";
 import { isEndpointChain, isSetName, ownerOfChain } from "../policy/render/names.ts";
 import { HOLD_CHAINS } from "../policy/render/recheck/hold-chains.ts";
 import { REVERSIBLE_CHAIN } from "../policy/render/recheck/reversible-chains.ts";
@@ -209,7 +209,10 @@ export class Revocation implements Reconciler {
     this.#denials.read();
     if (this.#input.isInputInSync()) return;
     managers.completeDeferredWork();
-    this.#isOutdated = this.#policy.inspect().some(isOtherPolicy);
+    const drift = this.#policy.inspect();
+    // A pause changes only the filter layer, and an upgrade from 0.4.0 only adds the other.
+    const layers = ["filter", "conn"] as const;
+    this.#isOutdated = layers.every((layer) => drift.some((item) => isOtherPolicy(item, layer)));
   }
 
   /** Returns true if it has taken a survey. */
@@ -276,9 +279,9 @@ export class Revocation implements Reconciler {
 }
 
 /** Returns true if the drift shows that the kernel has another version of the policy. Pods that came or went do not count. */
-function isOtherPolicy({ name, state }: DriftItem): boolean {
+function isOtherPolicy({ name, state }: DriftItem, layer: Layer): boolean {
   const [, object = ""] = name.split(" ");
   if (isSetName(object)) return true;
-  if (!object.startsWith(layered("filter", ""))) return false;
+  if (!object.startsWith(layered(layer, ""))) return false;
   return ownerOfChain(object) !== undefined || (state === "changed" && isEndpointChain(object));
 }

@@ -39,7 +39,7 @@ export function createShadowDataplane(
     onFlows: (batch) => onFlows?.(batch),
   });
   let isInSync = false;
-  const reason = "Shadow mode: this agent enforces nothing. Run bulrushctl debug shadow to see what it would deny";
+  const reason = "Shadow mode: this agent programs no rules. Run bulrushctl debug shadow to see what it would deny";
   return {
     async send(messages) {
       const reachesSync = messages.some(({ msg }) => msg === "InSync");

@@ -116,6 +116,10 @@ const STARTUP = settings(
       default: "/var/lib/bulrush",
       doc: "Directory for the last good settings and manifests, the flow spool, and the state that the agent starts from when its source is unreachable; `none` disables it.",
     },
+    FlowRecordDir: {
+      type: text("path"),
+      doc: "Directory in which a manager may have left a [flow record](../how-to/storage.md#the-record-on-a-node). The agent deletes the record once all its flows have expired.",
+    },
     AdminSocketPath: {
       type: text("path"),
       default: "/var/run/calico/bulrush-agent.sock",
@@ -158,7 +162,7 @@ const STARTUP = settings(
       type: text("path"),
       default: "/var/run/calico/bulrush-gate",
       nonZero: true,
-      doc: "File that opens the gate. The agent and the container runtime must see it at the same path.",
+      doc: "File that opens the gate. The agent and the container runtime must see its directory at the same path, and a reboot must empty it.",
     },
     CNIConfDir: {
       type: text("path"),
@@ -174,7 +178,7 @@ const STARTUP = settings(
       type: text("path"),
       default: "/var/lib/cni/results",
       nonZero: true,
-      doc: "The container runtime's CNI result cache, from which the agent learns each local pod's addresses and interface.",
+      doc: "The container runtime's CNI result cache, from which the agent learns each local pod's addresses and interface. It also reads `../cache/results`, which is cri-dockerd's.",
     },
     CNIPluginSourceDir: {
       type: text("path"),
@@ -228,6 +232,11 @@ const ENFORCEMENT = settings(
       type: felix.interfaceMatchers,
       default: "kube-ipvs0",
       doc: "Interfaces whose addresses are ignored when host endpoints and `nodes` peers are matched.",
+    },
+    EnforcementPaused: {
+      type: bool(),
+      critical: false,
+      doc: "Let all traffic pass that policy denies, and hold no new pod. `bulrushctl pause` sets it. See [Pause enforcement](../how-to/troubleshooting.md#pause-enforcement).",
     },
     TerminateDeniedConnections: {
       type: bool(),

@@ -10,7 +10,7 @@ export interface Reply {
   readonly body: string | Readable;
 }
 
-/** GET handlers by exact path. A handler that throws produces a 500 response. */
+/** Handlers by exact path for GET, or by "POST PATH". A handler that throws produces a 500 response. */
 export type Routes = Readonly<Record<string, (query: URLSearchParams) => Reply | Promise<Reply>>>;
 
 export function textReply(status: number, body: string): Reply {
@@ -25,8 +25,9 @@ export function simpleRouter(routes: Routes, logger: Logger): RequestListener {
   async function dispatch(request: IncomingMessage): Promise<Reply> {
     const url = URL.parse(request.url ?? "/", "http://localhost");
     if (url === null) return textReply(400, "Invalid request path\n");
-    if (request.method !== "GET" && request.method !== "HEAD") return textReply(405, "Only GET and HEAD are allowed\n");
-    const route = routes[url.pathname];
+    const isRead = request.method === "GET" || request.method === "HEAD";
+    const route = routes[isRead ? url.pathname : `${request.method} ${url.pathname}`];
+    if (route === undefined && !isRead) return textReply(405, "Only GET and HEAD are allowed\n");
     if (route === undefined) return textReply(404, `Not found. Available paths: ${Object.keys(routes).join(", ")}\n`);
     try {
       return await route(url.searchParams);

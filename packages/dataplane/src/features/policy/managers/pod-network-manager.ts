@@ -122,6 +122,7 @@ export class PodNetworkManager implements Manager {
 
   /** Returns true if no policy selects one direction of a pod's traffic, and its profiles allow every packet. */
   #isOpen({ endpoint }: BridgedWorkload, direction: Direction): boolean {
+    if (this.#config.EnforcementPaused) return true;
     const list = direction === "ingress" ? "inbound_rules" : "outbound_rules";
     const policies = direction === "ingress" ? "ingress_policies" : "egress_policies";
     if (endpoint.tiers.some((tier) => !tier[policies].every(isStaged))) return false;
@@ -195,7 +196,7 @@ export class PodNetworkManager implements Manager {
     this.#isBridgeTableStale = false;
     const pods = this.#endpoints.bridged();
     const onlyCounted = this.#guardsOnlyCount;
-    this.#guardsOnlyCount = guardsOnlyCount(this.#config, this.#endpoints.allowsUnknownPods);
+    this.#guardsOnlyCount = guardsOnlyCount(this.#config, this.#endpoints.hasNoPolicy);
     const haveGuardsChanged = this.#guardsOnlyCount !== onlyCounted;
     this.#updateSharedChains(pods.length + this.#network.bridges.length > 0);
     if (this.#updatePorts(pods, haveGuardsChanged)) this.#updatePortIndex(pods);

@@ -45,7 +45,7 @@ export class PodSourcesManager implements Manager {
     else this.#registered.add(name);
     const chainName = podSourcesChainName(name);
     const onlyCounts =
-      guardsOnlyCount(this.#config, this.#endpoints.allowsUnknownPods) && !isCalicoInterface(this.#config, name);
+      guardsOnlyCount(this.#config, this.#endpoints.hasNoPolicy) && !isCalicoInterface(this.#config, name);
     const object = `source check of interface ${name}`;
     const guard = onlyCounts ? { object, fallback: [] } : dropOnFailure(object);
     const verdict = owner && ({ kind: "goto", chain: chainName } as const);

@@ -94,7 +94,7 @@ export class RulesetManagers implements Manager {
       ...this.pods.topology,
       ...workloads.topology,
       allowsUnknownPods: endpoints.allowsUnknownPods,
-      guardsOnlyCount: guardsOnlyCount(config, endpoints.allowsUnknownPods),
+      guardsOnlyCount: guardsOnlyCount(config, endpoints.hasNoPolicy),
       hostEndpoints: hasInterfaces(this.hostEndpoints.match),
       packetRates: packetRates.isPresent,
       dscp: { ...dscp.present },
@@ -125,7 +125,7 @@ export class RulesetManagers implements Manager {
   /** Whether the rules judge open connections again. Without a policy, only a host endpoint can deny one. */
   get rechecks(): boolean {
     const { config, endpoints } = this.#host;
-    return config.TerminateDeniedConnections && (!endpoints.allowsUnknownPods || this.hostEndpoints.endpoints.size > 0);
+    return config.TerminateDeniedConnections && (!endpoints.hasNoPolicy || this.hostEndpoints.endpoints.size > 0);
   }
 
   /** All desired nftables tables: one per IP family, and the ARP, bridge, DNS, hold and reply tables. */

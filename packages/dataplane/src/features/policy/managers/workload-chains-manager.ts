@@ -187,7 +187,8 @@ export class WorkloadChainsManager implements Manager {
             .filter((cidr) => familyOf(cidr) === family)
             .map((cidr) => ({ bridge, cidr, target: chainOf(endpoint.name) })),
         );
-        const targets = { byAddress, bySubnet, allowsUnknownPods: this.#endpoints.allowsUnknownPods };
+        const { allowsUnknownPods, hasNoPolicy } = this.#endpoints;
+        const targets = { byAddress, bySubnet, allowsUnknownPods, hasNoPolicy };
         const { chain, map } = workloadDispatch(dispatch, side, targets, family, this.#config);
         table.registerChain(chain.name, () => chain);
         table.registerMap(map);

@@ -58,6 +58,7 @@ export interface WorkloadChains {
   readonly bySubnet: readonly { readonly bridge: string; readonly cidr: string; readonly target: string }[];
   /** Whether the packets of any other pod are allowed. */
   readonly allowsUnknownPods: boolean;
+  readonly hasNoPolicy: boolean;
 }
 
 /**
@@ -69,7 +70,7 @@ export interface WorkloadChains {
 export function workloadDispatch(
   name: string,
   side: PacketSide,
-  { allowsUnknownPods, byAddress, bySubnet }: WorkloadChains,
+  { allowsUnknownPods, byAddress, bySubnet, hasNoPolicy }: WorkloadChains,
   family: Family,
   config: DataplaneConfig,
 ): Dispatch {
@@ -81,7 +82,7 @@ export function workloadDispatch(
   const toGroups = groups.map((group) => rule(isPodBridge(side), group, verdict(RETURN)));
   const alwaysDrops = [...calicoMatches("in", config), ...calicoMatches("out", config)];
   const guard = (check: Guard): RuleState[] =>
-    guardRules({ ...check, alwaysDrops }, guardsOnlyCount(config, allowsUnknownPods));
+    guardRules({ ...check, alwaysDrops }, guardsOnlyCount(config, hasNoPolicy));
   const isForeignFlow = hasBits("mark", config.marks.foreign);
   const unknownPods = allowsUnknownPods
     ? [...guard(foreignAddressCheck(side)), ...allowUnknownPods(config)]

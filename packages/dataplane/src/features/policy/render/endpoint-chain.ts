@@ -216,9 +216,12 @@ function tierRules(
   return rules;
 }
 
-/** The flow record has a connection's first packet, so the recheck's layers log nothing. */
-function flowLogOf(layer: Layer, { packetLog }: DataplaneConfig): Pick<DataplaneConfig, "packetLog"> {
-  return { packetLog: packetLog && !isRecheckLayer(layer) };
+/** The recheck's layers see no first packet, and a pause denies none, so neither logs a denial. */
+function flowLogOf(
+  layer: Layer,
+  { EnforcementPaused, packetLog }: DataplaneConfig,
+): Pick<DataplaneConfig, "packetLog"> {
+  return { packetLog: packetLog && !isRecheckLayer(layer) && !EnforcementPaused };
 }
 
 /** Renders the rules for packets that no tier allowed or denied. */

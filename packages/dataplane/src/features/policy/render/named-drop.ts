@@ -13,7 +13,7 @@ import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { flowLogRules } from "./flow-log-rule.ts";
 import { rule } from "./layer.ts";
 import { COUNTER, DROP, goto, isProtocol, jump, RETURN, verdict } from "./statements.ts";
-import { deny, denyImmediately, REJECT } from "./verdicts.ts";
+import { deny, denyImmediately, passTracked, REJECT } from "./verdicts.ts";
 
 /**
  * How the packet is stopped. `deny` and `refuse` follow `NftablesFilterDenyAction`, as {@link deny} in filter and
@@ -21,6 +21,9 @@ import { deny, denyImmediately, REJECT } from "./verdicts.ts";
  * `rst` sends one itself.
  */
 export type Action = "drop" | "reject" | "deny" | "refuse" | "reset" | "rst";
+
+/** The built-in drops that stand in for a policy's denial. */
+const LIFTED_BY_PAUSE: ReadonlySet<DropName> = new Set(["failed-rules", "conntrack-invalid", "workload-to-host"]);
 
 /** The chain in which a built-in drop ends. Its last rule has the counter. */
 export interface DropChain extends ChainState {
@@ -56,8 +59,11 @@ export function dropChains(config: DataplaneConfig): DropChain[] {
     rst: [isProtocol("tcp"), COUNTER, { kind: "reject", with: "tcp-reset" }],
   };
   const dropping = (Object.keys(BUILT_IN_DROPS) as DropName[]).flatMap((drop) => {
+    const actions = Object.keys(ends) as Action[];
+    if (config.EnforcementPaused && LIFTED_BY_PAUSE.has(drop))
+      return actions.map((action) => dropChain(drop, action, passTracked(config)));
     const sample = sampleRules(drop, "deny", config);
-    return (Object.keys(ends) as Action[])
+    return actions
       .map((action) => dropChain(drop, action, ends[action]))
       .map((chain) => ({ ...chain, rules: [...sample, ...chain.rules] }));
   });

@@ -4,7 +4,7 @@ export interface Topology {
   readonly discoveredPods: boolean;
   /** At least one bridge carries pods. */
   readonly podBridges: boolean;
-  /** Pods without an endpoint are allowed, because the cluster has no policy. */
+  /** Pods without an endpoint are allowed, because the cluster has no policy or enforcement is paused. */
   readonly allowsUnknownPods: boolean;
   /** The policy guards only count, because the cluster has no policy and another pod network. */
   readonly guardsOnlyCount: boolean;

@@ -1,7 +1,19 @@
 import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { chain, isRecheckLayer, type Layer, layered, rule } from "./layer.ts";
-import { ACCEPT, COUNTER, DROP, goto, isProtocol, marked, RETURN, setMark, unmarked, verdict } from "./statements.ts";
+import {
+  ACCEPT,
+  clearMark,
+  COUNTER,
+  DROP,
+  goto,
+  isProtocol,
+  marked,
+  RETURN,
+  setMark,
+  unmarked,
+  verdict,
+} from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
 
 export const REJECT: Statement = { kind: "reject", with: "icmpx-port-unreachable" };
@@ -25,11 +37,19 @@ export function allow(layer: Layer, config: DataplaneConfig): Statement[] {
  * REJECT action, they return with the drop mark instead, and the accept mark makes the chains between them return too.
  * Every jump to an endpoint chain must therefore be followed by {@link rejectMarked} or {@link dropMarked}. The recheck's
  * layers always return that way.
+ *
+ * While enforcement is paused, the packet passes. The Allow rules before it still run, so they mark their connections.
  */
 export function deny(layer: Layer, config: DataplaneConfig): Statement[] {
   if (isRecheckLayer(layer)) return [setMark(config.marks.accept + config.marks.drop), verdict(RETURN)];
+  if (config.EnforcementPaused) return layer === "raw" ? passTracked(config) : allow(layer, config);
   if (layer !== "filter" || config.NftablesFilterDenyAction === "DROP") return [COUNTER, verdict(DROP)];
   return [COUNTER, setMark(config.marks.accept + config.marks.drop), verdict(RETURN)];
+}
+
+/** Returns the statements that end a hook's policy without the accept mark, which in raw would bypass conntrack and NAT. */
+export function passTracked({ marks }: DataplaneConfig): Statement[] {
+  return [clearMark(marks.all), verdict(ACCEPT)];
 }
 
 /** Returns the statements that deny a packet in a filter chain that only the input, forward or output hook uses. */

@@ -147,6 +147,8 @@ function judgeChain(name: HookName, { config, family, topology }: RecheckInput):
     .filter(({ path }) => path === "from-host")
     .map(({ direction }) => rule(inDirection(direction), ...isControl, goto(KEEP)));
   const rules = [
+    // The rules below stay, so that their sets keep the former backends and resolved names for the end of the pause.
+    ...(config.EnforcementPaused ? [rule(goto(ALLOW))] : []),
     // The first packet of such a flow is related to another connection, so no policy has judged it.
     rule(hasBits("status", CT_STATUS.expected), goto(ALLOW)),
     ...(topology.recheck?.isOutdated

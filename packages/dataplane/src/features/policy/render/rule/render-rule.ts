@@ -46,7 +46,7 @@ function renderRule(rule: DataplaneRule, index: number, context: RuleRenderConte
   const { before, condition } = matchBlocks(matched.groups, config.marks);
   const matches = condition.length === 0 ? matched.statements : [...condition, ...matched.statements];
   for (const blockRule of before) out.push(blockRule);
-  if (!isRecheck && (action === "deny" || action === "log"))
+  if (!isRecheck && (action === "log" || (action === "deny" && !config.EnforcementPaused)))
     pushAll(out, renderFlowLog(action, index, matches, context));
   const actions = actionStatements(rule, context);
   if (rule.dst_domains !== undefined && action === "allow") {
