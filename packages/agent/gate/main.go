@@ -1,10 +1,14 @@
-// Command bulrush-gate is a chained CNI plugin that delays new pods until the agent's rules are in the kernel.
+// Command bulrush-gate is a chained CNI plugin that holds a new pod until it would have its policy and a network.
 // It implements https://www.cni.dev/docs/spec/ version 1.1.0. The agent's side is ../src/network/gate.ts.
 package main
 
 import (
-	"bytes"
 	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
 	"os"
 	"time"
 
@@ -14,22 +18,37 @@ import (
 )
 
 const (
-	bootIDFile = "/proc/sys/kernel/random/boot_id"
+	defaultGateFile = "/var/run/calico/bulrush-gate"
 	// The wait is short because the runtime may hold a lock meanwhile. The kubelet retries a failed ADD.
-	maxWait      = 10 * time.Second
-	pollInterval = 50 * time.Millisecond
+	maxWait = 10 * time.Second
+	// An ordinary pod waits for milliseconds at most, while a node full of held pods must not load its agent.
+	minPollInterval = 5 * time.Millisecond
+	maxPollInterval = 200 * time.Millisecond
 	// The error code of STATUS for a plugin that cannot serve ADD requests.
 	errNotAvailable = 50
-	closedMessage   = "Network policy is not enforced on this node yet. Check the readiness of its bulrush-agent pod. " +
-		"If Bulrush was removed, delete *-bulrush-gate.conflist from the node's CNI configuration directory."
+)
+
+var (
+	errClosed = errors.New("Network policy is not enforced on this node yet. Check the readiness of its bulrush-agent pod. " +
+		"If Bulrush was removed, delete *-bulrush-gate.conflist from the node's CNI configuration directory.")
+	errNoAgent = errors.New("The pod would have no network, because bulrush-agent is not running on this node. " +
+		"Restore the agent's pod, or cordon the node.")
+	errNoAnswer = errors.New("The pod would have no network, because bulrush-agent does not respond on this node. " +
+		"Restart the agent's pod, or cordon the node.")
 )
 
 type config struct {
-	// The gate is open while this file contains the current boot ID.
+	// This file exists once the kernel has the agent's rules. It is in /run, which a boot empties.
 	GateFile string `json:"gateFile"`
 	// Kept as text, so that every field of every result version passes through unchanged.
 	PrevResult *json.RawMessage `json:"prevResult"`
 }
+
+// The socket exists while only the pods that the agent knows have a network. It outlives the agent.
+func (conf config) socket() string { return conf.GateFile + ".sock" }
+
+// The agent compares this file's modification time with the time since which the gate should have been open.
+func (conf config) refusalRecord() string { return conf.GateFile + ".refused" }
 
 // begin parses the configuration and records that the runtime has called the plugin.
 func begin(args *skel.CmdArgs) (config, error) {
@@ -45,10 +64,34 @@ func begin(args *skel.CmdArgs) (config, error) {
 	return conf, nil
 }
 
-func (conf config) isOpen() bool {
-	opened, _ := os.ReadFile(conf.GateFile)
-	boot, err := os.ReadFile(bootIDFile)
-	return err == nil && bytes.Equal(opened, boot)
+func (conf config) hasRules() bool {
+	_, err := os.Stat(conf.GateFile)
+	return err == nil
+}
+
+// admit returns why the pod with these CNI_ARGS must wait, or nil.
+func (conf config) admit(cniArgs string) error {
+	if !conf.hasRules() {
+		return errClosed
+	}
+	if _, err := os.Lstat(conf.socket()); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	conn, err := net.Dial("unix", conf.socket())
+	if err != nil {
+		return errNoAgent
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(maxWait / 2))
+	_, _ = fmt.Fprintln(conn, cniArgs)
+	answer, err := io.ReadAll(conn)
+	if err != nil || len(answer) == 0 {
+		return errNoAnswer
+	}
+	if string(answer) != "ok" {
+		return errors.New(string(answer))
+	}
+	return nil
 }
 
 func add(args *skel.CmdArgs) error {
@@ -59,13 +102,33 @@ func add(args *skel.CmdArgs) error {
 	if conf.PrevResult == nil {
 		return types.NewError(types.ErrInvalidNetworkConfig, "bulrush-gate must be chained after another plugin", "no prevResult")
 	}
-	for start := time.Now(); !conf.isOpen(); time.Sleep(pollInterval) {
-		if time.Since(start) >= maxWait {
-			return types.NewError(types.ErrTryAgainLater, closedMessage, "")
+	start := time.Now()
+	for interval := minPollInterval; ; interval = min(2*interval, maxPollInterval) {
+		reason := conf.admit(args.Args)
+		if reason == nil {
+			break
 		}
+		if time.Since(start) >= maxWait {
+			return conf.refuse(reason)
+		}
+		time.Sleep(interval)
 	}
+	_ = os.Remove(conf.refusalRecord())
 	_, err = os.Stdout.Write(*conf.PrevResult)
 	return err
+}
+
+// refuse returns the error for the pod's event. It records a refusal that the agent cannot know of.
+func (conf config) refuse(reason error) error {
+	message := reason.Error()
+	if reason == errClosed || reason == errNoAgent {
+		_ = os.WriteFile(conf.refusalRecord(), nil, 0o644)
+		message += fmt.Sprintf(" To start pods regardless, run as root on the node: %s open", os.Args[0])
+		if conf.GateFile != defaultGateFile {
+			message += " " + conf.GateFile
+		}
+	}
+	return types.NewError(types.ErrTryAgainLater, message, "")
 }
 
 func del(args *skel.CmdArgs) error {
@@ -73,15 +136,19 @@ func del(args *skel.CmdArgs) error {
 	return err
 }
 
+// status does not ask the agent, because an outage of Typha must not make every Node unready.
 func status(args *skel.CmdArgs) error {
 	conf, err := begin(args)
-	if err == nil && !conf.isOpen() {
-		return types.NewError(errNotAvailable, closedMessage, "")
+	if err == nil && !conf.hasRules() {
+		return types.NewError(errNotAvailable, errClosed.Error(), "")
 	}
 	return err
 }
 
 func main() {
+	if len(os.Args) > 1 && os.Args[1] == "open" {
+		os.Exit(runOpen(os.Args[2:]))
+	}
 	funcs := skel.CNIFuncs{Add: add, Del: del, Status: status}
 	err := skel.PluginMainFuncsWithError(funcs, version.All, "CNI plugin bulrush-gate")
 	// The gate has nothing to release, and a failed DEL would leave the pod terminating.

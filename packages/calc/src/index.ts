@@ -11,7 +11,7 @@ export { isBgpNode, type NodePodCidr, podNetworks } from "./routes/pod-cidr-pool
 export { Dispatcher } from "./graph/dispatcher.ts";
 export { UnorderedTiers } from "./graph/unordered-tiers.ts";
 export { PolicyState, type Rejection } from "./policy/policy-state.ts";
-export { isPodOf } from "./graph/local-sandboxes.ts";
+export { isPodOf, isStaticUid } from "./graph/local-sandboxes.ts";
 export { podCidrsOf } from "./passthrough/node-metadata.ts";
 export type { LabeledItem } from "./sets/member-index.ts";
 export { claimsOf } from "./domains/claims.ts";

@@ -1,6 +1,8 @@
 /** Runs the gate's executable. Results and error codes follow sections 2 and 5 of the CNI specification. */
 import assert from "node:assert/strict";
-import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { cpSync, existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { join } from "node:path";
 import { beforeEach, describe, test } from "node:test";
 import { skipWithoutNamespaces, tempDirectory, waitFor } from "@bulrush/testkit";
@@ -9,7 +11,7 @@ import { buildCniPlugins, skipWithoutCniPlugins } from "../../harness/cni-plugin
 
 const skip = skipWithoutCniPlugins() || skipWithoutNamespaces();
 const plugins = skip ? "" : await buildCniPlugins();
-const BOOT_ID = readFileSync("/proc/sys/kernel/random/boot_id");
+const POD = "K8S_POD_NAMESPACE=shop;K8S_POD_NAME=web";
 
 const prevResult = {
   cniVersion: "1.1.0",
@@ -30,7 +32,14 @@ describe("the gate on a host that has no shell and no libraries", { skip, timeou
   /** Returns the exit code and the parsed output of the gate, run in a root directory that has only it and /proc. */
   async function run(command: string, config: object | string = CONFIG): Promise<[unknown, Record<string, unknown>?]> {
     const { exitCode, stderr, stdout } = await execa({
-      env: { CNI_COMMAND: command, CNI_CONTAINERID: "a", CNI_NETNS: "/netns", CNI_IFNAME: "eth0", CNI_PATH: "/" },
+      env: {
+        CNI_COMMAND: command,
+        CNI_CONTAINERID: "a",
+        CNI_NETNS: "/netns",
+        CNI_IFNAME: "eth0",
+        CNI_PATH: "/",
+        CNI_ARGS: POD,
+      },
       input: typeof config === "string" ? config : JSON.stringify(config),
       reject: false,
     })`unshare --map-root-user --pid --kill-child --root=${root} --mount-proc /bulrush-gate`;
@@ -41,7 +50,7 @@ describe("the gate on a host that has no shell and no libraries", { skip, timeou
     const [exitCode, error] = await run(command, config);
     assert.deepEqual([exitCode, error?.["code"], typeof error?.["msg"]], [1, code, "string"]);
   }
-  const open = (): void => writeFileSync(join(root, "gate"), BOOT_ID);
+  const open = (): void => writeFileSync(join(root, "gate"), "");
   const wasCalled = (): boolean => existsSync(join(root, "gate.called"));
 
   test("ADD passes the previous result through an open gate in every version of the specification", async () => {
@@ -51,10 +60,38 @@ describe("the gate on a host that has no shell and no libraries", { skip, timeou
     assert.deepEqual(await run("STATUS"), [0]);
   });
 
-  test("is closed without a gate file and with one from another boot", async () => {
+  test("is closed without a gate file", async () => {
     await assertFails(50, "STATUS");
-    writeFileSync(join(root, "gate"), "3f1c9a52-0000-4000-8000-000000000000\n");
-    await assertFails(50, "STATUS");
+  });
+
+  /** Plays an agent whose socket outlives it. */
+  async function listen(answer: (request: string) => string) {
+    const server = createServer((socket) => socket.once("data", (request) => socket.end(answer(String(request)))));
+    await once(server.listen(join(root, "socket")), "listening");
+    renameSync(join(root, "socket"), join(root, "gate.sock"));
+    return server;
+  }
+
+  test("ADD waits until the agent admits the pod, and otherwise fails with the agent's reason", async (t) => {
+    open();
+    const answers = ["Not yet", "Not yet", "ok"];
+    const server = await listen((request) => (request === `${POD}\n` && answers.shift()) || "Typha is down");
+    t.after(() => server.close());
+    assert.deepEqual(await run("ADD"), [0, prevResult]);
+    assert.partialDeepStrictEqual(await run("ADD"), [1, { code: 11, msg: "Typha is down" }]);
+    assert.deepEqual([await run("STATUS"), existsSync(join(root, "gate.refused"))], [[0], false]);
+  });
+
+  test("ADD fails while the agent is not running, but STATUS does not, and root can open the gate", async () => {
+    open();
+    (await listen(() => "ok")).close();
+    const [exitCode, error] = await run("ADD");
+    assert.deepEqual([exitCode, error?.["code"], existsSync(join(root, "gate.refused"))], [1, 11, true]);
+    assert.match(String(error?.["msg"]), /bulrush-agent is not running.*bulrush-gate open \/gate$/);
+    assert.deepEqual(await run("STATUS"), [0]);
+    rmSync(join(root, "gate"));
+    await execa`${join(root, "bulrush-gate")} open ${join(root, "gate")}`;
+    assert.deepEqual([await run("ADD"), existsSync(join(root, "gate.refused"))], [[0, prevResult], false]);
   });
 
   test("ADD waits for the gate, and asks for a retry if it stays closed", async () => {

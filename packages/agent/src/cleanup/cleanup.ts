@@ -165,7 +165,7 @@ export async function runHandOver(options: ProcessOptions, output: Pick<Console,
     for (let announced = ""; ; await sleep(clock, POLL_MS)) {
       const isRunning = isAgentRunning();
       if (!isRunning && CNIConfDir !== "")
-        for (const item of await removeGate(CNIConfDir)) output.log(`Removed ${item}`);
+        for (const item of await removeGate(loaded.values)) output.log(`Removed ${item}`);
       if (!isRunning && findHandOverTables(nft).length + (await savedFiles(StateDir)).length === 0) break;
       if (!isRunning && (await probeFelix(HealthPort)) === "ready" && !isAgentRunning()) break;
       const status = isRunning

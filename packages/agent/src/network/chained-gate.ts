@@ -15,6 +15,8 @@ import { type Readiness, readinessAfterUse, WAITING_FOR_RULES } from "./cni-read
 import { modifiedAtMs } from "./files.ts";
 import { closeGate, GATE_PLUGIN, installGate, openGate } from "./gate.ts";
 import type { GateMonitor } from "./gate-monitor.ts";
+import type { GateServer } from "./gate-server.ts";
+import { findVolatility, recordBootWithoutGate, recordGate } from "./gate-survival.ts";
 import { placeGate, removeGate } from "./gated-copy.ts";
 
 /** This many writes of the gated copy within the window mean that another program keeps undoing them. */
@@ -27,27 +29,31 @@ const NOT_NEEDED: Readiness = {
   detail: "No gate is needed, because the cluster has no policy",
 };
 
+const PAUSED: Readiness = { ready: true, isSteady: true, detail: "No gate is needed, because enforcement is paused" };
+
 interface ChainedGateOptions {
   readonly config: FelixConfig;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly monitor: GateMonitor;
+  readonly server: GateServer;
   /** Whether the kernel still has the rules of a previous agent. */
   readonly hadRules: boolean;
 }
 
-/** What the agent knows at the start of a pass. */
+/** The agent's knowledge at the start of a pass. */
 interface GateInputs {
   /** Undefined until the agent is in sync or has fallen back to its saved state. */
   readonly hasPolicy: boolean | undefined;
   readonly rulesApplied: boolean;
+  readonly isPaused: boolean;
 }
 
 /**
  * @problem GateInactive The cluster has a policy, but new pods on the node do not pass the CNI gate, so they are
- * unprotected between a reboot and the agent's start. With `AlwaysFailClosed`, the agent is not ready. Behind Multus,
- * it can instead mean that a pod failed before it reached the gate, and the agent then stays ready. Remedy: Follow the
- * message, or set `cniGate.enabled=false`. See docs/reference/cni.md.
+ * unprotected between a reboot and the agent's start. With `AlwaysFailClosed`, the agent is not ready. It stays ready
+ * if the gate works but does not survive a reboot, or if a pod failed behind Multus before it reached the gate. Remedy:
+ * Follow the message, or set `cniGate.enabled=false`. See docs/reference/cni.md.
  */
 function gateInactive(reason: string, remedy: string): NodeProblem {
   return {
@@ -73,19 +79,21 @@ export class ChainedGate {
   }
 
   /** Runs one pass. Reports a failure in the result, and never throws. */
-  async reconcile({ hasPolicy, rulesApplied }: GateInputs): Promise<Readiness> {
+  async reconcile({ hasPolicy, isPaused, rulesApplied }: GateInputs): Promise<Readiness> {
     const { AlwaysFailClosed, CNIGateFile } = this.#options.config;
     try {
       if (!this.#hasStarted) await this.#start();
+      if (isPaused) return await this.#remove(true, PAUSED);
       if (AlwaysFailClosed || hasPolicy === true) return await this.#place(rulesApplied);
-      if (hasPolicy === false) return await this.#remove(rulesApplied);
+      if (hasPolicy === false) return await this.#remove(rulesApplied, NOT_NEEDED);
       // Until the agent knows better, the previous agent's decision stands.
       return (await this.#isPlaced()) ? await this.#place(rulesApplied) : WAITING_FOR_RULES;
     } catch (error) {
-      if (!rulesApplied) return WAITING_FOR_RULES;
+      if (!rulesApplied && !isPaused) return WAITING_FOR_RULES;
       // An earlier copy may still be in place, and must not hold pods.
+      await this.#options.server.remove().catch(() => {});
       await openGate(CNIGateFile).catch(() => {});
-      if (hasPolicy === false && !AlwaysFailClosed)
+      if (isPaused || (hasPolicy === false && !AlwaysFailClosed))
         return { ready: true, detail: `Failed to remove the gate: ${messageOf(error)}` };
       return this.#inactive(messageOf(error));
     }
@@ -96,6 +104,7 @@ export class ChainedGate {
     if (!hadRules) {
       await closeGate(config.CNIGateFile);
       if (await this.#isPlaced()) await monitor.expectTeardowns();
+      else await recordBootWithoutGate(config);
     }
     this.#hasStarted = true;
   }
@@ -105,19 +114,21 @@ export class ChainedGate {
     return files.some(({ text }) => leadsToGate(text));
   }
 
-  async #remove(rulesApplied: boolean): Promise<Readiness> {
-    const { config, logger } = this.#options;
+  async #remove(mayOpen: boolean, state: Readiness): Promise<Readiness> {
+    const { config, logger, server } = this.#options;
+    await server.remove();
+    await recordGate(config, false);
     // Policies that come and go cause writes too, which are no sign of another program.
     this.#writtenAtMs = [];
-    for (const item of await removeGate(config.CNIConfDir)) logger.info("Removed CNI configuration", { item });
-    if (!rulesApplied) return WAITING_FOR_RULES;
+    for (const item of await removeGate(config)) logger.info("Removed CNI configuration", { item });
+    if (!mayOpen) return WAITING_FOR_RULES;
     // Pods may be waiting in the gate, and another installer may have kept it in memory.
     await openGate(config.CNIGateFile);
-    return NOT_NEEDED;
+    return state;
   }
 
   async #place(rulesApplied: boolean): Promise<Readiness> {
-    const { config, monitor } = this.#options;
+    const { config, monitor, server } = this.#options;
     const { CNIConfDir, CNIGateFile } = config;
     if (this.#withdrawn !== undefined) return this.#withdraw(this.#withdrawn);
     if (await monitor.loadsSeveralConfigs()) {
@@ -129,13 +140,11 @@ export class ChainedGate {
       () => this.#recordWrite(),
       async () => {
         await this.#install();
+        await server.listen();
         if (rulesApplied) await openGate(CNIGateFile);
       },
     );
     if (placement.state === "empty") {
-      // Some CNI plugins delete their configuration at shutdown. The agent's modified copy of that configuration stays,
-      // so that new pods still wait for policy after the next boot.
-      await closeGate(CNIGateFile);
       const remedy = "Install a CNI, or set cni.confDir and cni.binDir as in your distribution's values file";
       return this.#inactive(`No CNI configuration in ${CNIConfDir}`, remedy);
     }
@@ -147,13 +156,14 @@ export class ChainedGate {
     if (placement.state === "aside") {
       if (!rulesApplied) return WAITING_FOR_RULES;
       // Another installer may pick up the gate at any time.
+      await server.listen();
       await openGate(CNIGateFile);
       return this.#inactive(placement.reason, placement.remedy);
     }
 
     const { isDirect, original, path } = placement;
     const use = await monitor.observe(path);
-    if (use === "unreachable" && isDirect) {
+    if (use === "refused" || (use === "unreachable" && isDirect)) {
       const { detail } = readinessAfterUse(config, `Gate removed from ${original} until the agent restarts`, use);
       return this.#withdraw(this.#inactive(detail));
     }
@@ -161,21 +171,19 @@ export class ChainedGate {
     const gated = `Gate added to ${original} and open`;
     if (use === "unreachable") return this.#unreachedBehindMultus(gated);
     const state = readinessAfterUse(config, gated, use);
-    return state.ready ? { ...state, isSteady: use === "used" } : this.#inactive(state.detail);
+    if (!state.ready) return this.#inactive(state.detail);
+    await recordGate(config, true);
+    const volatility = await findVolatility(config);
+    const remedy = `Drain the node before a reboot, and uncordon it once its agent is ready. See ${docsLink("reference/cni.md#after-a-reboot")}`;
+    return { ...state, isSteady: use === "used", ...(volatility && { notice: gateInactive(volatility, remedy) }) };
   }
 
-  /** Installs or upgrades the executable. Throws only if the node is left without one. */
+  /** Installs or upgrades the executable. Throws if that fails, because another version may never open for this agent. */
   async #install(): Promise<void> {
-    const { config, logger } = this.#options;
-    const { CNIBinDir, CNIPluginSourceDir } = config;
+    const { CNIBinDir, CNIPluginSourceDir } = this.#options.config;
     const exists = (await modifiedAtMs(join(CNIBinDir, GATE_PLUGIN))) !== undefined;
     if (exists && this.#isInstalled) return;
-    try {
-      await installGate(CNIPluginSourceDir, CNIBinDir);
-    } catch (error) {
-      if (!exists) throw error;
-      logger.warn("Failed to upgrade the CNI gate; the installed version stays in use", { error });
-    }
+    await installGate(CNIPluginSourceDir, CNIBinDir);
     this.#isInstalled = true;
   }
 
@@ -203,7 +211,8 @@ export class ChainedGate {
 
   async #withdraw(state: Readiness): Promise<Readiness> {
     this.#withdrawn = state;
-    await removeGate(this.#options.config.CNIConfDir);
+    await this.#options.server.remove();
+    await removeGate(this.#options.config);
     return state;
   }
 

@@ -71,7 +71,7 @@ export async function isConfiguredFor(confDir: string, networks: readonly NodePo
 }
 
 /** Returns the gate's entry in a list of plugins. */
-export function gateConfig({ CNIGateFile }: CniPaths): unknown {
+export function gateConfig({ CNIGateFile }: CniPaths): object {
   return { type: GATE_PLUGIN, gateFile: CNIGateFile };
 }
 

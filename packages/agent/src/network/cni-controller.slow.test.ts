@@ -10,11 +10,13 @@ import {
   utimesSync,
   writeFileSync,
 } from "node:fs";
+import { connect } from "node:net";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { afterEach, beforeEach, describe, test } from "node:test";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import { NOT_ASSESSED } from "@bulrush/dataplane";
-import { formatKey } from "@bulrush/model";
+import { formatKey, uidHash } from "@bulrush/model";
 import { HealthAggregator, silentLogger } from "@bulrush/runtime";
 import { ManualClock, tempDirectory, waitFor } from "@bulrush/testkit";
 import { nodeReport } from "../report/typha-reports.ts";
@@ -23,6 +25,7 @@ import { removeCniFiles } from "./remove-cni-files.ts";
 import { installStandardPlugins } from "./standard-plugins.ts";
 
 const FLANNEL = { cniVersion: "0.3.1", name: "cbr0", plugins: [{ type: "flannel" }, { type: "portmap" }] };
+const UID = "6f1d7c52-0b1e-4c0a-9d57-3a8e5b1f2c44";
 const COPY = "10-flannel-bulrush-gate.conflist";
 
 describe("CNI files", { timeout: 120_000 }, () => {
@@ -34,7 +37,13 @@ describe("CNI files", { timeout: 120_000 }, () => {
   let health: HealthAggregator;
   let controller: CniController | undefined;
 
+  let isPaused: boolean;
+  let syncProblem: string | undefined;
+  const agent = { isPaused: () => isPaused, syncProblem: () => syncProblem };
+
   beforeEach(() => {
+    isPaused = false;
+    syncProblem = undefined;
     dir = tempDirectory();
     for (const name of ["conf", "bin", "image", "results"]) mkdirSync(join(dir, name));
     // These tests only copy the executables. The end-to-end suite runs them.
@@ -44,6 +53,9 @@ describe("CNI files", { timeout: 120_000 }, () => {
     gate = { type: "bulrush-gate", gateFile: join(dir, "gate") };
     gatedFlannel = { ...FLANNEL, plugins: [...FLANNEL.plugins, gate] };
     const env = {
+      FELIX_FELIXHOSTNAME: "node",
+      FELIX_DATASTORETYPE: "kubernetes",
+      FELIX_STATEDIR: join(dir, "state"),
       FELIX_CNIGATEENABLED: "true",
       FELIX_CNICONFDIR: join(dir, "conf"),
       FELIX_CNIBINDIR: join(dir, "bin"),
@@ -64,13 +76,13 @@ describe("CNI files", { timeout: 120_000 }, () => {
       .sort();
   const write = (name: string, value: unknown): void => writeFileSync(join(dir, "conf", name), JSON.stringify(value));
   const active = (): typeof FLANNEL => JSON.parse(readFileSync(join(dir, "conf", list("conf")[0] ?? ""), "utf8"));
-  const reports = (text: RegExp) =>
-    waitFor(() => text.test(JSON.stringify(health.rows())), { onRetry: () => clock.advance(1000), intervalMs: 5 });
+  const reports = (pattern: RegExp) =>
+    waitFor(() => pattern.test(JSON.stringify(health.rows())), { onRetry: () => clock.advance(1000), intervalMs: 5 });
 
   async function start(hadRules: boolean): Promise<CniController> {
     await controller?.stop();
     health = new HealthAggregator(clock);
-    controller = new CniController({ config, env: {}, clock, health, logger: silentLogger, hadRules });
+    controller = new CniController({ config, env: {}, clock, health, logger: silentLogger, hadRules, ...agent });
     return controller;
   }
 
@@ -97,6 +109,25 @@ describe("CNI files", { timeout: 120_000 }, () => {
     await waitFor(() => isDone, { onRetry: () => clock.advance(100), intervalMs: 5 });
   }
 
+  function addPod(name: string, uid = UID): void {
+    const key = {
+      type: "WorkloadEndpoint",
+      hostname: "node",
+      orchestrator: "k8s",
+      workload: `shop/${name}`,
+      endpoint: "eth0",
+    } as const;
+    const value = { state: "active", name: "cali0", profile_ids: [], uid_hash: uidHash(uid) } as const;
+    controller?.onUpdates([{ key, path: formatKey(key), value, revision: "", type: "new" }]);
+  }
+
+  /** Asks about a pod as the gate does. */
+  function ask(name: string, uid = UID): Promise<string> {
+    const socket = connect(join(dir, "gate.sock"));
+    socket.write(`IgnoreUnknown=1;K8S_POD_NAMESPACE=shop;K8S_POD_NAME=${name};K8S_POD_UID=${uid}\n`);
+    return text(socket);
+  }
+
   const callGate = (): void => writeFileSync(join(dir, "gate.called"), "");
 
   /** Writes a result as CNI's library does, dated `seconds` from now. */
@@ -105,7 +136,14 @@ describe("CNI files", { timeout: 120_000 }, () => {
     const encoded = Buffer.from(JSON.stringify(network)).toString("base64");
     writeFileSync(
       join(dir, "result"),
-      JSON.stringify({ kind: "cniCacheV1", config: encoded, cniArgs: [[argument, id]] }),
+      JSON.stringify({
+        kind: "cniCacheV1",
+        config: encoded,
+        cniArgs: [
+          ["K8S_POD_NAMESPACE", "shop"],
+          [argument, id],
+        ],
+      }),
     );
     utimesSync(join(dir, "result"), new Date(), Date.now() / 1000 + seconds);
     renameSync(join(dir, "result"), path);
@@ -181,9 +219,9 @@ describe("CNI files", { timeout: 120_000 }, () => {
     await startOpen();
     writeResult("old", FLANNEL, -60);
     writeResult("nerdctl", FLANNEL, 60, "NERDCTL_CNI_DHCP_HOSTNAME");
-    for (const [index, text] of ["", '{"config":"', "null", '{"cniArgs":[["K8S_POD_NAME"]]}'].entries()) {
+    for (const [index, content] of ["", '{"config":"', "null", '{"cniArgs":[["K8S_POD_NAME"]]}'].entries()) {
       const path = join(dir, "results", `cbr0-${index}-eth0`);
-      writeFileSync(path, text);
+      writeFileSync(path, content);
       utimesSync(path, new Date(), Date.now() / 1000 + 60);
     }
     await settle();
@@ -233,6 +271,7 @@ describe("CNI files", { timeout: 120_000 }, () => {
     writeResult("old", FLANNEL, -60);
     writeFileSync(join(dir, "results/cni-loopback-old-lo"), "{}");
     await startOpen();
+    addPod("old");
     rmSync(join(dir, "results/cni-loopback-old-lo"));
     await reports(/Gate removed/);
     assertInactive(["10-flannel.conflist"]);
@@ -242,8 +281,88 @@ describe("CNI files", { timeout: 120_000 }, () => {
     write(COPY, gatedFlannel);
     writeResult("old", FLANNEL, -60);
     await startOpen();
+    addPod("old");
     await reports(/Gate removed/);
     assertInactive(["10-flannel.conflist"]);
+  });
+
+  test("keeps its copy after a reboot beside the results of another program, and of a pod that is gone", async () => {
+    write(COPY, gatedFlannel);
+    writeResult("nerdctl", FLANNEL, -60, "NERDCTL_CNI_DHCP_HOSTNAME");
+    writeResult("gone", FLANNEL, -60);
+    await startOpen();
+    await clock.advance(120_000);
+    await settle();
+    assert.deepEqual([active(), controller?.notices()], [gatedFlannel, []]);
+  });
+
+  test("admits the pods that it knows and static pods, with or without Typha, and holds the others", async () => {
+    await startOpen();
+    addPod("web");
+    assert.match(await ask("new"), /has not received the pod/);
+    syncProblem = "no Typha is ready";
+    assert.deepEqual([await ask("web"), await ask("static", "0".repeat(32))], ["ok", "ok"]);
+    assert.match(await ask("new"), /cannot learn of it \(no Typha is ready\).*bulrushctl pause node/);
+    assert.match(await ask("web", UID.replace("6", "7")), /cannot learn of it/, "a successor with the same name");
+  });
+
+  test("leaves its socket for the gate to find, unless pods have a network without the agent", async () => {
+    const isAsked = (): boolean => existsSync(join(dir, "gate.sock"));
+    await startOpen();
+    await controller?.stop();
+    await assert.rejects(ask("web"), { code: "ECONNREFUSED" });
+    await startOpen();
+    await announce(false);
+    assert.equal(isAsked(), false);
+    await announce(true);
+    assert.equal(isAsked(), true);
+  });
+
+  test("holds nothing while the node is paused, even before the first ruleset and if hardened", async () => {
+    config = { ...config, AlwaysFailClosed: true };
+    await startOpen();
+    isPaused = true;
+    const started = await start(false);
+    await reports(/enforcement is paused/);
+    assert.deepEqual([active(), list("").filter((name) => name.startsWith("gate"))], [FLANNEL, ["gate"]]);
+    isPaused = false;
+    started.onDataplane({ msg: "DataplaneInSync" });
+    await reports(/and open/);
+    assert.deepEqual(active(), gatedFlannel);
+  });
+
+  test("removes its copy if the gate refuses a pod although it is open, but not for a refusal before that", async () => {
+    const refuse = (seconds: number): void => {
+      writeFileSync(join(dir, "gate.refused"), "");
+      utimesSync(join(dir, "gate.refused"), new Date(), Math.max(Date.now(), clock.nowMs()) / 1000 + seconds);
+    };
+    await startOpen();
+    writeFileSync(join(dir, "gate.refused"), "");
+    await settle();
+    assert.deepEqual(active(), gatedFlannel);
+    refuse(10);
+    await reports(/the gate refused a pod/);
+    assertInactive(["10-flannel.conflist"]);
+  });
+
+  test("reports a gate that a reboot has erased, until a boot finds it", async () => {
+    const reboot = async (): Promise<void> => {
+      await controller?.stop();
+      for (const name of list("")) if (name.startsWith("gate")) rmSync(join(dir, name));
+    };
+    const messages = () => controller?.notices().map(({ message }) => message);
+    await startOpen();
+    assert.deepEqual(messages(), []);
+    await reboot();
+    rmSync(join(dir, "conf", COPY));
+    await startOpen();
+    assert.match(String(messages()), /missing from .* after the last reboot/);
+    (await start(true)).onDataplane({ msg: "DataplaneInSync" });
+    await reports(/and open/);
+    assert.match(String(messages()), /after the last reboot/);
+    await reboot();
+    await startOpen();
+    assert.deepEqual(messages(), []);
   });
 
   test("keeps its copy after a reboot if the runtime has leaked results, or calls the gate", async () => {
@@ -301,7 +420,7 @@ describe("CNI files", { timeout: 120_000 }, () => {
     ],
     "the gate cannot be opened": [
       () => (config = { ...config, CNIGateFile: join(dir, "image/bulrush-gate/gate") }),
-      /ENOTDIR/,
+      /(ENOTDIR|EEXIST).*image.bulrush-gate/,
       ["10-flannel.conflist"],
     ],
     "the plugin directory does not exist": [
@@ -328,15 +447,19 @@ describe("CNI files", { timeout: 120_000 }, () => {
         assert.deepEqual([controller?.notices(), health.summary().ready], [[], true]);
       });
 
-  test("keeps using an installed gate that it cannot upgrade", async () => {
-    writeFileSync(join(dir, "bin/bulrush-gate"), "older");
+  test("uses an installed gate in a read-only directory only if it is the agent's own version", async () => {
+    writeFileSync(join(dir, "bin/bulrush-gate"), "executable");
     mkdirSync(join(dir, "bin/.bulrush.tmp"));
     await startOpen();
     assert.deepEqual([active(), controller?.notices()], [gatedFlannel, []]);
+    writeFileSync(join(dir, "bin/bulrush-gate"), "older");
+    await startOpen();
+    assertInactive(["10-flannel.conflist"]);
   });
 
   test("keeps a mesh's plugin after the last policy, and follows the original", async () => {
     const mesh = { type: "istio-cni" };
+    writeFileSync(join(dir, "bin/istio-cni"), "");
     write(COPY, { ...FLANNEL, plugins: [...gatedFlannel.plugins, mesh] });
     await startOpen();
     await announce(false);
@@ -372,12 +495,13 @@ describe("CNI files", { timeout: 120_000 }, () => {
     }
   });
 
-  test("keeps the gate when the CNI deletes its file and rewrites it while the agent is down", async () => {
+  test("leaves no configuration while the CNI has deleted its own", async () => {
     await startOpen();
     rmSync(join(dir, "conf/10-flannel.conflist"));
     await reports(/No CNI configuration/);
-    await controller?.stop();
+    assert.deepEqual(list("conf"), []);
     write("10-flannel.conflist", FLANNEL);
+    await reports(/and open/);
     assert.deepEqual(active(), gatedFlannel);
   });
 
@@ -405,6 +529,7 @@ describe("CNI files", { timeout: 120_000 }, () => {
 
   test("keeps a plugin that a service mesh appended", async () => {
     const extended = { ...FLANNEL, plugins: [...gatedFlannel.plugins, { type: "istio-cni" }] };
+    writeFileSync(join(dir, "bin/istio-cni"), "");
     write(COPY, extended);
     await startOpen();
     assert.deepEqual(active(), extended);
@@ -490,7 +615,7 @@ describe("CNI files", { timeout: 120_000 }, () => {
     await removeCniFiles(config);
     // CRI-O deletes a pod with the plugins that created it.
     assert.deepEqual([list("conf"), list("bin")], [["10-flannel.conflist"], ["bulrush-gate", "flannel", "portmap"]]);
-    assert.deepEqual(list(""), ["bin", "conf", "image", "results"]);
+    assert.deepEqual(list(""), ["bin", "conf", "image", "results", "state"]);
     assert.deepEqual(await removeCniFiles(config), []);
   });
 

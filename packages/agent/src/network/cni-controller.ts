@@ -1,7 +1,7 @@
 import { type FSWatcher, watch } from "node:fs";
 import { join } from "node:path";
 import { type Clock, messageOf, sleep } from "@bulrush/base";
-import { isBgpNode, type NodePodCidr, podNetworks } from "@bulrush/calc";
+import { isBgpNode, isStaticUid, type NodePodCidr, podNetworks } from "@bulrush/calc";
 import type { FelixConfig } from "@bulrush/config";
 import { type FromDataplane, MIN_MTU } from "@bulrush/dataplane";
 import { type NodeNetwork, publishNodeNetwork, runtimeNetworkError } from "@bulrush/datastore";
@@ -18,8 +18,11 @@ import { notReady, type Readiness, readinessAfterUse, WAITING_FOR_RULES } from "
 import { modifiedAtMs, readText } from "./files.ts";
 import { closeGate, GATE_PLUGIN, installGate, openGate } from "./gate.ts";
 import { GateMonitor } from "./gate-monitor.ts";
+import { GateServer, type PodIdentity } from "./gate-server.ts";
+import { recordGate } from "./gate-survival.ts";
 import { removeGate } from "./gated-copy.ts";
 import { detectNodeAddress, tunnelMtu } from "./host-network.ts";
+import { KnownPods } from "./known-pods.ts";
 import { installStandardPlugins } from "./standard-plugins.ts";
 
 const INTERVAL_MS = 5000;
@@ -42,13 +45,16 @@ interface CniControllerOptions {
   readonly health: HealthAggregator;
   /** Whether the kernel still has the rules of a previous agent. */
   readonly hadRules: boolean;
+  readonly isPaused: () => boolean;
+  /** See `AgentHandle.syncProblem`. */
+  readonly syncProblem: () => string | undefined;
   /** Called when the result of `notices` changes. */
   readonly onNotices?: () => void;
 }
 
 /**
  * Maintains this node's CNI files and reports their state as the health component "CNI". The steps depend on the
- * settings, as shown below. The gate is a CNI plugin that blocks new pods until policy is programmed.
+ * settings, as shown below. The gate is a CNI plugin that holds new pods until they have policy and a network.
  *
  *     NetworkingEnabled  install plugins -> first ruleset -> publish addresses -> dataplane builds the tunnel, if any
  *                        -> write configuration -> open gate -> clear NetworkUnavailable
@@ -58,7 +64,7 @@ interface CniControllerOptions {
  *
  * Readiness then follows what the container runtime does with the configuration: see {@link GateMonitor}.
  *
- * Passes are idempotent and never overlap. Stopping leaves everything in place, so pods start while the agent restarts.
+ * Passes are idempotent and never overlap. Stopping leaves everything in place, so the gate knows what to do without an agent.
  */
 export class CniController implements AgentListener {
   readonly #options: CniControllerOptions;
@@ -66,6 +72,8 @@ export class CniController implements AgentListener {
   readonly #done: Promise<void>;
   readonly #monitor: GateMonitor;
   readonly #chainedGate: ChainedGate;
+  readonly #server: GateServer;
+  readonly #pods: KnownPods;
   /**
    * This node's IPAM blocks, from which other nodes compute routes. The blocks match the Node's pod CIDRs only if
    * USE_POD_CIDR is set.
@@ -75,10 +83,13 @@ export class CniController implements AgentListener {
   #node: NodeResource | undefined;
   #published: { readonly json: string; readonly atMs: number } | undefined;
   #kernel: RouteConnection | undefined;
-  #watcher: FSWatcher | undefined;
+  /** The watchers of the configuration and plugin directories, by path. */
+  readonly #watchers = new Map<string, FSWatcher>();
   #wake = new AbortController();
   #installed = false;
   #rulesApplied = false;
+  /** True once the gate has failed to reach the server. Asking again would stop every pod of the pod network. */
+  #isServerUnreachable = false;
   /** Whether the latest scope says that the cluster has no policy. Only Typha sends a scope. */
   #isPolicyAbsent = false;
   /** Undefined until the agent has received a scope or all keys. */
@@ -96,21 +107,23 @@ export class CniController implements AgentListener {
   constructor(options: CniControllerOptions) {
     this.#options = options;
     this.#config = options.config;
-    this.#monitor = new GateMonitor(options.config, options.clock);
-    this.#chainedGate = new ChainedGate({ ...options, monitor: this.#monitor });
+    this.#pods = new KnownPods(options.config.FelixHostname);
+    this.#server = new GateServer(options.config.CNIGateFile, (pod) => this.#reasonToHold(pod));
+    this.#monitor = new GateMonitor(options.config, options.clock, (pod) => this.#pods.has(pod));
+    this.#chainedGate = new ChainedGate({ ...options, monitor: this.#monitor, server: this.#server });
     const { CNIGateEnabled, NetworkingEnabled } = options.config;
     this.#done = CNIGateEnabled || NetworkingEnabled ? this.#run() : this.#disable();
   }
 
   onUpdates(updates: readonly Update[]): void {
     const { FelixHostname, NetworkingEnabled } = this.#config;
-    if (!NetworkingEnabled) {
-      const scope = updates.findLast(({ key }) => key.type === "Scope");
-      if (scope === undefined) return;
+    this.#pods.onUpdates(updates);
+    const scope = updates.findLast(({ key }) => key.type === "Scope");
+    if (scope !== undefined) {
       this.#isPolicyAbsent = (scope.value as Scope | undefined)?.clusterHasNoPolicy === true;
       this.#followPolicy();
-      return;
     }
+    if (!NetworkingEnabled) return;
     for (const { key, value } of updates) {
       if (key.type === "Block") {
         if ((value as Block | undefined)?.affinity === `host:${FelixHostname}`) this.#blocks.add(key.cidr);
@@ -120,6 +133,10 @@ export class CniController implements AgentListener {
         this.#wake.abort();
       }
     }
+  }
+
+  onReset(): void {
+    this.#pods.clear();
   }
 
   onInSync(): void {
@@ -133,6 +150,11 @@ export class CniController implements AgentListener {
 
   onSettings(config: FelixConfig): void {
     this.#config = config;
+    this.wake();
+  }
+
+  wake(): void {
+    this.#wake.abort();
   }
 
   onDataplane(message: FromDataplane): void {
@@ -151,7 +173,8 @@ export class CniController implements AgentListener {
     this.#stop.abort();
     this.#wake.abort();
     await this.#done;
-    this.#watcher?.close();
+    for (const watcher of this.#watchers.values()) watcher.close();
+    this.#server.close();
     this.#monitor.close();
     this.#kernel?.close();
   }
@@ -159,10 +182,23 @@ export class CniController implements AgentListener {
   #followPolicy(): void {
     const { CNIGateEnabled, NetworkingEnabled } = this.#config;
     const hasPolicy = !this.#isPolicyAbsent;
-    if (!CNIGateEnabled || NetworkingEnabled || hasPolicy === this.#hasPolicy) return;
+    if (!(CNIGateEnabled || NetworkingEnabled) || hasPolicy === this.#hasPolicy) return;
     this.#hasPolicy = hasPolicy;
-    this.#policyChange ??= Promise.withResolvers();
+    // A pass of the pod network can wait for the API server.
+    if (!NetworkingEnabled) this.#policyChange ??= Promise.withResolvers();
     this.#wake.abort();
+  }
+
+  /** Returns the text of a pod's event if it would have no network. `pod` is undefined for another container. */
+  #reasonToHold(pod: PodIdentity | undefined): string | undefined {
+    const syncProblem = this.#options.syncProblem();
+    const hasEndpoint = pod !== undefined && (isStaticUid(pod.uid) || this.#pods.has(pod));
+    // Elsewhere, an endpoint can have any name, and is found by its address.
+    const isFoundByName = pod !== undefined && this.#config.DatastoreType === "kubernetes";
+    if (this.#rulesApplied && (hasEndpoint || (!isFoundByName && syncProblem === undefined))) return undefined;
+    const cause = syncProblem === undefined ? "has not received the pod" : `cannot learn of it (${syncProblem})`;
+    const remedy = `Run bulrushctl status for the cause, or bulrushctl pause ${this.#config.FelixHostname} to stop enforcing policy`;
+    return `The pod would have no network, because bulrush-agent ${cause}. ${remedy}.`;
   }
 
   /**
@@ -172,7 +208,9 @@ export class CniController implements AgentListener {
   async #disable(): Promise<void> {
     const { logger } = this.#options;
     try {
-      for (const item of await removeGate(this.#config.CNIConfDir)) logger.info("Removed CNI configuration", { item });
+      await this.#server.remove();
+      await recordGate(this.#config, false);
+      for (const item of await removeGate(this.#config)) logger.info("Removed CNI configuration", { item });
     } catch (error) {
       logger.warn("Failed to remove unused CNI configuration", { error });
     }
@@ -191,7 +229,8 @@ export class CniController implements AgentListener {
       try {
         state = await this.#reconcile();
         if (!state.ready) intervalMs = WAITING_INTERVAL_MS;
-        else if (state.isSteady === true && this.#watcher !== undefined) intervalMs = STEADY_INTERVAL_MS;
+        else if (state.isSteady === true && this.#watchers.has(this.#config.CNIConfDir))
+          intervalMs = STEADY_INTERVAL_MS;
       } catch (error) {
         state = notReady(messageOf(error));
       }
@@ -218,19 +257,24 @@ export class CniController implements AgentListener {
   }
 
   async #reconcile(): Promise<Readiness> {
-    this.#watchConfigs();
-    if (!this.#config.NetworkingEnabled)
-      return this.#chainedGate.reconcile({ hasPolicy: this.#hasPolicy, rulesApplied: this.#rulesApplied });
+    const { CNIBinDir, CNIConfDir, NetworkingEnabled } = this.#config;
+    for (const directory of [CNIConfDir, CNIBinDir]) this.#watch(directory);
+    const isPaused = this.#options.isPaused();
+    if (!NetworkingEnabled)
+      return this.#chainedGate.reconcile({ hasPolicy: this.#hasPolicy, isPaused, rulesApplied: this.#rulesApplied });
     await this.#install();
+    // Until the agent knows better, the previous agent's decision stands.
+    const blocksUnknownPods = this.#config.AlwaysFailClosed || (this.#hasPolicy ?? (await this.#server.isAsked()));
+    if (blocksUnknownPods && !isPaused && !this.#isServerUnreachable) await this.#server.listen();
+    else await this.#server.remove();
     return this.#provideNetwork();
   }
 
-  #watchConfigs(): void {
+  #watch(directory: string): void {
+    if (this.#watchers.has(directory)) return;
     try {
-      this.#watcher ??= watch(this.#config.CNIConfDir, () => this.#wake.abort()).on(
-        "error",
-        () => (this.#watcher = undefined),
-      );
+      const watcher = watch(directory, () => this.#wake.abort()).on("error", () => this.#watchers.delete(directory));
+      this.#watchers.set(directory, watcher);
     } catch {
       // The directory may not exist yet, or inotify may be exhausted. Periodic passes still find every change.
     }
@@ -300,6 +344,7 @@ export class CniController implements AgentListener {
     }
     await writeNetworkConfig(this.#config, networks, mtu);
     const use = await this.#monitor.observe(join(CNIConfDir, NETWORK_CONFIG));
+    this.#isServerUnreachable ||= use === "refused";
     await openGate(CNIGateFile);
     await this.#publish(node, { addresses, mode, available: true });
     const runtimeError = use === "idle" ? await this.#runtimeError() : undefined;

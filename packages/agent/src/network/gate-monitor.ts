@@ -5,7 +5,8 @@ import type { Clock } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
 import { leadsToGate } from "./cni-config.ts";
 import { modifiedAtMs, readText } from "./files.ts";
-import { callRecordOf } from "./gate.ts";
+import { companionOf } from "./gate.ts";
+import { type PodIdentity, podOf } from "./gate-server.ts";
 
 /** Time for the runtime to finish a pod's setup with the previous configuration, or to reach the gate in a teardown. */
 const GRACE_MS = 5000;
@@ -28,13 +29,15 @@ const SECOND_RESULT = /-([^-]+)-eth1$/;
  * - `bypassed`: it started the most recent pod with a configuration that lacks the gate.
  * - `unreachable`: it gave up a new sandbox, or is stuck in the teardown of an older one, without calling the gate, as
  *   it does if it cannot find the executable. A failure of another plugin looks different, because the teardown calls the gate first.
+ * - `refused`: it called the gate, which refused a pod because it could not see the agent's files or reach its socket.
  */
-export type GateUse = "idle" | "used" | "bypassed" | "unreachable";
+export type GateUse = "idle" | "used" | "bypassed" | "unreachable" | "refused";
 
 /** Observes whether the container runtime uses the gate, from the gate's call record and the runtime's result cache. */
 export class GateMonitor {
   readonly #config: FelixConfig;
   readonly #clock: Clock;
+  readonly #isKnown: (pod: PodIdentity) => boolean;
   #watcher: FSWatcher | undefined;
   /** Modification time of the observed configuration. Invariant: the fields below describe only later events. */
   #writtenAtMs: number | undefined;
@@ -49,10 +52,15 @@ export class GateMonitor {
   /** Kept in memory, because the runtime removes a result together with its pod. */
   #lastPod: { readonly startedAtMs: number; readonly gated: boolean } | undefined;
   #sawSecondNetwork = false;
+  /** Unix time. The gate was right to refuse pods while no agent ran. */
+  readonly #startedAtMs: number;
 
-  constructor(config: FelixConfig, clock: Clock) {
+  /** `isKnown` returns whether the datastore assigns a pod to this node. */
+  constructor(config: FelixConfig, clock: Clock, isKnown: (pod: PodIdentity) => boolean) {
+    this.#isKnown = isKnown;
     this.#config = config;
     this.#clock = clock;
+    this.#startedAtMs = clock.nowMs();
   }
 
   /** Returns the evidence for the configuration at `path`. Call it right after writing the file, then periodically. */
@@ -65,8 +73,9 @@ export class GateMonitor {
     }
     if (writtenAtMs === undefined) return "idle";
     this.#watch();
+    if (await this.#hasRefusedWhileOpen()) return "refused";
     await this.#findLastPod(writtenAtMs + GRACE_MS);
-    const calledAtMs = (await modifiedAtMs(callRecordOf(this.#config.CNIGateFile))) ?? 0;
+    const calledAtMs = (await modifiedAtMs(companionOf(this.#config.CNIGateFile, "called"))) ?? 0;
     const called = calledAtMs >= writtenAtMs;
     if (!called && this.#clock.monotonicMs() - (this.#teardownAtMs ?? Infinity) >= GRACE_MS) return "unreachable";
     if (called || this.#lastPod?.gated === true) this.#teardownDeadlines.clear();
@@ -79,7 +88,7 @@ export class GateMonitor {
   async loadsSeveralConfigs(): Promise<boolean> {
     for (const name of await this.#listResults())
       if (!this.#sawSecondNetwork && SECOND_RESULT.test(name))
-        this.#sawSecondNetwork ||= (await podConfigIn(join(this.#config.CNIResultDir, name))) !== undefined;
+        this.#sawSecondNetwork ||= (await readPodResult(join(this.#config.CNIResultDir, name))) !== undefined;
     return this.#sawSecondNetwork;
   }
 
@@ -112,6 +121,16 @@ export class GateMonitor {
     }
   }
 
+  /** The gate refuses a pod after it has tried for longer than the grace period. */
+  async #hasRefusedWhileOpen(): Promise<boolean> {
+    const { CNIGateFile } = this.#config;
+    const refusedAtMs = await modifiedAtMs(companionOf(CNIGateFile, "refused"));
+    if (refusedAtMs === undefined) return false;
+    const openedAtMs = (await modifiedAtMs(CNIGateFile)) ?? Infinity;
+    const listenedAtMs = (await modifiedAtMs(companionOf(CNIGateFile, "sock"))) ?? 0;
+    return refusedAtMs - Math.max(openedAtMs, listenedAtMs, this.#startedAtMs) >= GRACE_MS;
+  }
+
   #expectTeardown(id: string, withinMs: number): void {
     if (this.#teardownDeadlines.size < MAX_SANDBOXES)
       this.#teardownDeadlines.set(id, this.#clock.monotonicMs() + withinMs);
@@ -124,8 +143,11 @@ export class GateMonitor {
     if (overdue.length === 0) return false;
     const names = await this.#listResults();
     for (const [id] of overdue) {
-      const hasPodResult = names.some((name) => name.endsWith(`-${id}-eth0`));
-      if (hasPodResult && !names.includes(`cni-loopback-${id}-lo`)) return true;
+      const name = names.find((each) => each.endsWith(`-${id}-eth0`));
+      const isHalfRemoved = name !== undefined && !names.includes(`cni-loopback-${id}-lo`);
+      // Other programs share the cache, and the runtime leaves the results of some pods that are long gone.
+      const result = isHalfRemoved ? await readPodResult(join(this.#config.CNIResultDir, name)) : undefined;
+      if (result !== undefined && this.#isKnown(result.pod)) return true;
       this.#teardownDeadlines.delete(id);
     }
     return false;
@@ -148,20 +170,21 @@ export class GateMonitor {
         this.#knownResults.add(name);
         continue;
       }
-      const config = await podConfigIn(path);
-      if (config !== undefined) this.#lastPod = { startedAtMs, gated: leadsToGate(config) };
+      const result = await readPodResult(path);
+      if (result !== undefined) this.#lastPod = { startedAtMs, gated: leadsToGate(result.config) };
     }
   }
 }
 
 /**
- * Returns the CNI configuration with which a result was created. Returns undefined for an invalid file, and for the
+ * Returns a result's pod, and the CNI configuration that created it. Returns undefined for an invalid file, and for the
  * containers of other programs that share the cache, such as nerdctl.
  */
-async function podConfigIn(path: string): Promise<string | undefined> {
+async function readPodResult(path: string): Promise<{ pod: PodIdentity; config: string } | undefined> {
   try {
     const { cniArgs, config } = JSON.parse((await readText(path)) ?? "") as { cniArgs: string[][]; config: string };
-    return cniArgs.some(([name]) => name === "K8S_POD_NAME") ? Buffer.from(config, "base64").toString() : undefined;
+    const pod = podOf(cniArgs);
+    return pod && { pod, config: Buffer.from(config, "base64").toString() };
   } catch {
     return undefined;
   }

@@ -37,9 +37,11 @@ const GATE_VERSIONS = /^(?:|0\.[1-4]\.0|0\.3\.1|1\.[01]\.0)$/;
  */
 const ISTIO = "istio-cni";
 
+type CniDirectories = Pick<CniPaths, "CNIBinDir" | "CNIConfDir">;
+
 /** The result of {@link placeGate}. */
 export type GatePlacement =
-  /** The directory has no configuration of another CNI. An earlier copy stays in place. */
+  /** The directory has no configuration of another CNI. It then has no copy either. */
   | { readonly state: "empty" }
   /** The runtime could not run the gate, so it was removed. `reason` includes a remedy. */
   | { readonly state: "unusable"; readonly reason: string }
@@ -64,11 +66,15 @@ export async function placeGate(
   await removeFiles([join(confDir, NETWORK_CONFIG)]);
   const files = await readConfigs(confDir);
   const foreign = files.filter(({ name }) => !isOwn(name));
-  if (foreign[0] === undefined) return { state: "empty" };
+  if (foreign[0] === undefined) {
+    // A CNI deletes its file to make the node unready, and containerd writes its template only into an empty directory.
+    await retireCopies(paths);
+    return { state: "empty" };
+  }
 
   const primary = foreign.find((file) => !isDelegating(file) && !isIstioCopy(file, foreign) && !leadsToGate(file.text));
   if (primary === undefined) {
-    await retireCopies(confDir);
+    await retireCopies(paths);
     const reason = `${foreign[0].name} delegates to a network that has no configuration in ${confDir}`;
     return { state: "aside", reason, remedy: "Let Multus discover the primary network" };
   }
@@ -84,23 +90,25 @@ export async function placeGate(
   const copy = files.find((file) => file.name === name);
   // A copy would keep Istio's entry if Istio were removed while the agent is down, and then no pod could start.
   if (copy === undefined && hasType(original.plugins, ISTIO)) {
-    await retireCopies(confDir);
+    await retireCopies(paths);
     const reason = `${ISTIO} maintains ${primary.name}, and a copy with the gate would hide that file from the runtime`;
     return { state: "aside", reason, remedy: `Uninstall ${ISTIO} and install it again while the agent runs` };
   }
 
-  const desired = await gatedList(paths, original, copy?.list);
+  const writtenAtMs = (file: ConfigFile | undefined) => file && modifiedAtMs(join(confDir, file.name));
+  const isCopyNewer = ((await writtenAtMs(copy)) ?? 0) > ((await writtenAtMs(primary)) ?? 0);
+  const desired = await gatedList(paths, original, copy?.list, isCopyNewer);
   let obstacle = await findObstacle(desired, original, paths.CNIBinDir);
   obstacle ??= await prepare?.().then(() => undefined, messageOf);
   if (obstacle !== undefined) {
-    await removeGate(confDir);
+    await removeGate(paths);
     return { state: "unusable", reason: `${failure}: ${obstacle}` };
   }
   if (!isDeepStrictEqual(copy?.list, desired)) {
     await writeConfig(join(confDir, name), desired);
     onWrite();
   }
-  await retireCopies(confDir, name);
+  await retireCopies(paths, name);
 
   const [active] = await readConfigs(confDir);
   if (active !== undefined && !leadsToGate(active.text)) {
@@ -114,9 +122,10 @@ export async function placeGate(
  * Removes the gate from every CNI configuration, including those in which another installer embedded it, and removes
  * the pod network's configuration. Idempotent. Returns a description of each removed item.
  */
-export async function removeGate(confDir: string): Promise<string[]> {
+export async function removeGate(paths: CniDirectories): Promise<string[]> {
+  const confDir = paths.CNIConfDir;
   // Copies go first, so that an installer that watches one does not embed the gate again.
-  const retired = await retireCopies(confDir);
+  const retired = await retireCopies(paths);
   const network = await removeFiles([join(confDir, NETWORK_CONFIG)]);
   const edited = await editForeignConfigs(confDir, withoutGate);
   return [...retired, ...network, ...edited.map((path) => `the gate from ${path}`)];
@@ -135,16 +144,43 @@ function isIstioCopy({ list, name }: ConfigFile, foreign: readonly ConfigFile[])
 }
 
 /** Returns the original's plugins, the gate, and then the plugins that other installers appended to `copy`. */
-async function gatedList(paths: CniPaths, original: ConfigList, copy: ConfigList | undefined): Promise<ConfigList> {
+async function gatedList(
+  paths: CniPaths,
+  original: ConfigList,
+  copy: ConfigList | undefined,
+  isCopyNewer: boolean,
+): Promise<ConfigList> {
   // An installer that edits every file moves its plugin behind the gate. Moving it back would start a rewrite loop.
   const appended = appendedTo(copy, original);
-  // If Istio picked the copy, its uninstall leaves a stale entry in the original.
-  const isIstioGone = (await modifiedAtMs(join(paths.CNIBinDir, ISTIO))) === undefined;
-  const copied = original.plugins.filter((plugin) => {
-    const type = typeOf(plugin);
-    return !hasType(appended, type) && !(type === ISTIO && isIstioGone);
+  const copied = original.plugins.filter((plugin) => !hasType(appended, typeOf(plugin)));
+  // An uninstaller cleans one file and deletes its executable, in either order. So the gate's entry remembers what was
+  // taken out of the copy, although such a plugin is copied again for as long as it can run.
+  const wasEdited = copy !== undefined && hasType(copy.plugins, GATE_PLUGIN) && isCopyNewer;
+  const removedFromCopy = copied.slice(1).filter((plugin) => {
+    const wasTakenOut = wasEdited && !hasType(copy.plugins, typeOf(plugin));
+    return wasTakenOut || removedTypes(copy).includes(typeOf(plugin));
   });
-  return { ...original, plugins: [...copied, gateConfig(paths), ...appended] };
+  const onlyInCopy = appended.filter((plugin) => !hasType(original.plugins, typeOf(plugin)));
+  const gate = { ...gateConfig(paths), ...(removedFromCopy.length > 0 && { removed: removedFromCopy.map(typeOf) }) };
+  const plugins = [...copied, gate, ...appended];
+  const suspects = [...removedFromCopy, ...onlyInCopy];
+  return { ...original, plugins: await withoutUninstalled(plugins, suspects, original, paths.CNIBinDir) };
+}
+
+/** Returns `plugins` without the `suspects` whose executable is gone. Each of them would stop every pod. */
+async function withoutUninstalled(
+  plugins: readonly unknown[],
+  suspects: readonly unknown[],
+  original: ConfigList,
+  binDir: string,
+): Promise<unknown[]> {
+  const isInstalled = async (plugin: unknown): Promise<boolean> =>
+    (await modifiedAtMs(join(binDir, String(typeOf(plugin))))) !== undefined;
+  const kept = new Set(plugins);
+  // A directory without the primary plugin is not the runtime's, and proves nothing.
+  if (suspects.length > 0 && (await isInstalled(original.plugins[0])))
+    for (const plugin of suspects) if (!(await isInstalled(plugin))) kept.delete(plugin);
+  return [...kept];
 }
 
 /** Returns the plugins that other installers appended to a copy, which may have been retired. */
@@ -172,28 +208,31 @@ async function findObstacle(list: ConfigList, original: ConfigList, binDir: stri
 }
 
 /** Retires every copy except the one named `keep`. Returns a description of each removed item. */
-async function retireCopies(confDir: string, keep?: string): Promise<string[]> {
+async function retireCopies(paths: CniDirectories, keep?: string): Promise<string[]> {
+  const confDir = paths.CNIConfDir;
   const files = await readConfigs(confDir);
   const removed: string[] = [];
   for (const copy of files)
-    if (copy.name.endsWith(GATED_SUFFIX) && copy.name !== keep)
-      pushAll(removed, await retireCopy(confDir, copy, files));
+    if (copy.name.endsWith(GATED_SUFFIX) && copy.name !== keep) pushAll(removed, await retireCopy(paths, copy, files));
   const redirected = await editForeignConfigs(confDir, withoutDeletedCopy);
   return [...removed, ...redirected.map((path) => `the reference to the gate from ${path}`)];
 }
 
 /** Deletes a copy. If another installer maintains its plugin only there, the copy stays, up to date and without the gate. */
-async function retireCopy(confDir: string, copy: ConfigFile, files: readonly ConfigFile[]): Promise<string[]> {
+async function retireCopy(paths: CniDirectories, copy: ConfigFile, files: readonly ConfigFile[]): Promise<string[]> {
+  const confDir = paths.CNIConfDir;
   const path = join(confDir, copy.name);
   const source = files.find((file) => copyNameOf(file) === copy.name);
   if (source?.list === undefined || copy.list === undefined) return removeFiles([path]);
 
   let original = source.list;
-  if (hasAbandonedIstioEntry(original, copy.list)) {
-    original = { ...original, plugins: original.plugins.filter((plugin) => typeOf(plugin) !== ISTIO) };
+  const abandoned = abandonedTypes(copy.list);
+  if (abandoned.some((type) => hasType(original.plugins, type))) {
+    original = { ...original, plugins: original.plugins.filter((plugin) => !abandoned.includes(typeOf(plugin))) };
     await replaceForeignConfig(join(confDir, source.name), original);
   }
-  const ownPlugins = appendedTo(copy.list, original).filter((plugin) => !hasType(original.plugins, typeOf(plugin)));
+  const onlyInCopy = appendedTo(copy.list, original).filter((plugin) => !hasType(original.plugins, typeOf(plugin)));
+  const ownPlugins = await withoutUninstalled(onlyInCopy, onlyInCopy, original, paths.CNIBinDir);
   if (ownPlugins.length === 0) return removeFiles([path]);
   const desired = { ...original, plugins: [...original.plugins, ...ownPlugins] };
   if (!isDeepStrictEqual(copy.list, desired)) await writeConfig(path, desired);
@@ -202,14 +241,20 @@ async function retireCopy(confDir: string, copy: ConfigFile, files: readonly Con
 }
 
 /**
- * Returns whether Istio left its entry in the original when it moved to the copy. Istio's uninstall does not remove
- * that entry, which then stops every pod.
+ * Returns the plugins whose entry in the original no installer maintains, so that it can stop every pod: those that were
+ * uninstalled through the copy, and Istio's once it has moved there.
  */
-function hasAbandonedIstioEntry(original: ConfigList, copy: ConfigList): boolean {
+function abandonedTypes(copy: ConfigList): unknown[] {
   const gateIndex = copy.plugins.findIndex((plugin) => typeOf(plugin) === GATE_PLUGIN);
-  if (gateIndex < 0) return false;
-  const copied = copy.plugins.slice(0, gateIndex);
-  return hasType(original.plugins, ISTIO) && !hasType(copied, ISTIO);
+  if (gateIndex < 0) return [];
+  const uninstalled = removedTypes(copy).filter((type) => !hasType(copy.plugins, type));
+  return hasType(copy.plugins.slice(gateIndex), ISTIO) ? [...uninstalled, ISTIO] : uninstalled;
+}
+
+/** Returns the types of the original's plugins that their installers have taken out of the copy. */
+function removedTypes(copy: ConfigList | undefined): unknown[] {
+  const gate = copy?.plugins.findLast((plugin) => typeOf(plugin) === GATE_PLUGIN);
+  return isObject(gate) && Array.isArray(gate["removed"]) ? gate["removed"] : [];
 }
 
 /** Applies `edit` to the other installers' files that lead to the gate. Returns the paths of those that changed. */

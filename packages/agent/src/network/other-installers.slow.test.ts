@@ -3,7 +3,7 @@
  * describe what each installer does to the configuration directory; the agent's side is the production code.
  */
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { describe, test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
@@ -62,7 +62,11 @@ class Host {
     for (const type of readdirSync(this.config.CNIBinDir))
       if (!executables.includes(type)) rmSync(this.executable(type));
     for (const type of executables) writeFileSync(this.executable(type), "");
-    for (const [name, content] of Object.entries(configs)) this.write(name, content);
+    for (const [name, content] of Object.entries(configs)) {
+      this.write(name, content);
+      // The next change must be later, whatever the resolution of the file system's clock.
+      utimesSync(this.path(name), 1, 1);
+    }
   }
 
   executable(type: string): string {
@@ -261,7 +265,7 @@ async function next(host: Host, installer: Installer, previous: State, event: Ev
     writeFileSync(host.executable(GATE), "");
     state.isEnabled = true;
   } else if (event === "disable" || event === "uninstall") {
-    await (event === "disable" ? removeGate(host.config.CNIConfDir) : removeCniFiles(host.config));
+    await (event === "disable" ? removeGate(host.config) : removeCniFiles(host.config));
     state.isEnabled = false;
   } else if (event === "rewrite primary") host.rewritePrimary();
   else {
@@ -387,6 +391,47 @@ describe("the gate beside another CNI installer", { timeout: 120_000 }, () => {
       const called = host.calls().filter(({ type }) => type !== GATE);
       assert.deepEqual(called, TEMPLATE.plugins);
     });
+
+  // A mesh's uninstaller cleans the file that it picked at its start, and deletes its executable.
+  for (const picked of [PRIMARY, COPY])
+    for (const steps of [
+      ["clean", "delete"],
+      ["clean", "pass", "delete"],
+      ["delete", "clean"],
+    ])
+      test(`leaves out a plugin that was uninstalled from ${picked}, after ${steps.join(", ")}`, async () => {
+        const host = new Host(tempDirectory());
+        const pass = async (): Promise<void> => {
+          await placeGate(host.config, () => {});
+          host.restore(host.save());
+        };
+        const types = (): unknown[] => host.calls().map(({ type }) => type);
+        host.restore({ configs: { [PRIMARY]: TEMPLATE }, executables: ["mesh", "portmap", "primary"] });
+        host.edit(PRIMARY, "mesh", true);
+        await pass();
+        host.edit(COPY, "mesh", true);
+        await pass();
+        assert.deepEqual(types(), ["primary", "portmap", GATE, "mesh"]);
+        for (const step of steps)
+          if (step === "clean") host.edit(picked, "mesh", false);
+          else if (step === "delete") rmSync(host.executable("mesh"));
+          else await pass();
+        await pass();
+        assert.deepEqual(types(), ["primary", "portmap", GATE]);
+        await removeGate(host.config);
+        assert.deepEqual([host.names(), types()], [[PRIMARY], ["primary", "portmap"]]);
+      });
+
+  test("keeps a plugin that both files list, although its executable is missing", async () => {
+    const host = new Host(tempDirectory());
+    host.restore({ configs: { [PRIMARY]: TEMPLATE }, executables: ["mesh", "portmap", "primary"] });
+    host.edit(PRIMARY, "mesh", true);
+    await placeGate(host.config, () => {});
+    host.edit(COPY, "mesh", true);
+    rmSync(host.executable("mesh"));
+    await placeGate(host.config, () => {});
+    assert.ok(host.calls().some(({ type }) => type === "mesh"));
+  });
 
   test("does not hide Istio's plugin if its executable is in another directory", async () => {
     const host = new Host(tempDirectory());

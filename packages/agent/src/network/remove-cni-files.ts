@@ -1,7 +1,7 @@
 import type { FelixConfig } from "@bulrush/config";
 import { firstForeignConfig } from "./cni-config.ts";
 import { removeFiles } from "./files.ts";
-import { callRecordOf } from "./gate.ts";
+import { gateFiles } from "./gate.ts";
 import { removeGate } from "./gated-copy.ts";
 import { removeStandardPlugins } from "./standard-plugins.ts";
 
@@ -16,8 +16,8 @@ export async function removeCniFiles({ CNIBinDir, CNIConfDir, CNIGateFile }: Fel
   if (CNIConfDir === "") return [];
   return [
     // Remove the CNI configurations first, so that the container runtime never loads one that names a missing plugin.
-    ...(await removeGate(CNIConfDir)),
-    ...(await removeFiles([CNIGateFile, callRecordOf(CNIGateFile)])),
+    ...(await removeGate({ CNIBinDir, CNIConfDir })),
+    ...(await removeFiles(gateFiles(CNIGateFile))),
     // Another CNI provider, such as flannel, may use the standard plugins without naming them in its configuration.
     ...(await removeStandardPlugins(CNIBinDir, (await firstForeignConfig(CNIConfDir)) !== undefined)),
   ];

@@ -1,11 +1,10 @@
 import { Backoff, type CancelTimer, hasCode, messageOf, setOrDelete } from "@bulrush/base";
-import { hostNets, isPodOf, workloadNets } from "@bulrush/calc";
+import { hostNets, isPodOf, isStaticUid, workloadNets } from "@bulrush/calc";
 import type { PodAddressWriter } from "@bulrush/datastore";
 import { hasEarlyAddresses, type Update, type WorkloadEndpoint } from "@bulrush/model";
 import { parseResourceVersion, type Sandbox } from "@bulrush/proto";
 import type { Runtime } from "@bulrush/runtime";
 import type { SyncClient } from "@bulrush/sync-client";
-import { isStaticUid } from "./cni-result.ts";
 
 const RETRY = { initialMs: 200, maxMs: 10_000 } as const;
 /** How long a pod waits after the API server has refused its write. The permission may be granted later. */

@@ -71,8 +71,3 @@ export function parseCniResult(text: string): CniResult | undefined {
     addresses,
   };
 }
-
-/** Returns whether a UID is that of a static pod. The kubelet derives those from a hash; the API server uses UUIDs. */
-export function isStaticUid(uid: string): boolean {
-  return /^[0-9a-f]{32}$/.test(uid);
-}

@@ -78,7 +78,7 @@ function start(
   const clock = new ManualClock();
   let results: readonly LiveResult[] = [];
   const cache = new ResultCache({
-    directory,
+    directories: [directory, join(directory, "../cache/results")],
     clock,
     logger: recordingLogger(),
     bootTimeMs: () => BOOT_SECONDS * 1000,

@@ -28,7 +28,8 @@ export interface LiveResult extends CniResult, Pick<Sandbox, "otherVeths"> {
 type StoredResult = Omit<LiveResult, "veth" | "otherVeths">;
 
 export interface ResultCacheOptions {
-  readonly directory: string;
+  /** The caches of all runtimes. Any of them may be missing. */
+  readonly directories: readonly string[];
   readonly clock: Clock;
   readonly logger: Logger;
   /** Returns the time of the host's boot, in milliseconds since the epoch. */
@@ -46,14 +47,14 @@ export interface ResultCacheOptions {
  */
 export class ResultCache {
   readonly #options: ResultCacheOptions;
-  /** The files that have been read completely, by name. The value is `undefined` for a file that identifies no pod. */
+  /** The files that have been read completely, by path. The value is `undefined` for a file that identifies no pod. */
   readonly #files = new Map<string, StoredResult | undefined>();
   /**
    * The results that the last read found live. A change of another file does not ask the kernel about them again,
    * because listing the links costs more with every pod. Each tick does.
    */
   #live = new Map<StoredResult, LiveResult>();
-  #watcher: FSWatcher | undefined;
+  #watchers: readonly FSWatcher[] = [];
   #cancelTick: CancelTimer | undefined;
   #cancelRead: CancelTimer | undefined;
   #failure = "";
@@ -62,34 +63,38 @@ export class ResultCache {
     this.#options = options;
   }
 
-  /** Reads the directory before it returns, and from then on whenever it changes. Never throws. */
+  /** Reads the directories before it returns, and from then on whenever they change. Never throws. */
   start(): void {
-    const { clock, directory } = this.#options;
-    // Watch again on every tick, because the directory may have been replaced.
-    const previous = this.#watcher;
-    try {
-      const onChange = (_event: string, name: string | null): void => this.#onChange(name);
-      this.#watcher = isMissing(directory) ? undefined : watch(directory, { persistent: false }, onChange);
-      this.#watcher?.on("error", () => {});
-    } catch {
-      this.#watcher = undefined;
-    }
+    const { clock, directories } = this.#options;
+    // Watch again on every tick, because a directory may have been replaced.
+    const previous = this.#watchers;
+    this.#watchers = directories.flatMap((directory) => this.#watch(directory) ?? []);
     this.#live.clear();
     this.#read();
-    // Let the previous watcher deliver its pending events.
-    setImmediate(() => previous?.close());
-    this.#cancelTick = clock.after(INTERVAL_MS[this.#watcher ? "watched" : "polled"], () => this.start());
+    // Let the previous watchers deliver their pending events.
+    setImmediate(() => {
+      for (const watcher of previous) watcher.close();
+    });
+    const intervalMs = INTERVAL_MS[this.#watchers.length > 0 ? "watched" : "polled"];
+    this.#cancelTick = clock.after(intervalMs, () => this.start());
   }
 
   stop(): void {
-    this.#watcher?.close();
+    for (const watcher of this.#watchers) watcher.close();
     this.#cancelTick?.();
     this.#cancelRead?.();
   }
 
-  #onChange(name: string | null): void {
-    if (name !== null) this.#files.delete(name);
-    this.#readAfter(0);
+  #watch(directory: string): FSWatcher | undefined {
+    const onChange = (_event: string, name: string | null): void => {
+      if (name !== null) this.#files.delete(join(directory, name));
+      this.#readAfter(0);
+    };
+    try {
+      return isMissing(directory) ? undefined : watch(directory, { persistent: false }, onChange).on("error", () => {});
+    } catch {
+      return undefined;
+    }
   }
 
   #readAfter(delayMs: number): void {
@@ -100,17 +105,18 @@ export class ResultCache {
   }
 
   #read(): void {
-    const { directory, logger, onResults } = this.#options;
+    const { directories, logger, onResults } = this.#options;
     let results: LiveResult[];
     try {
-      const names = new Set(isMissing(directory) ? [] : listDirectory(directory));
-      for (const name of this.#files.keys()) if (!names.has(name)) this.#files.delete(name);
-      for (const name of names) if (!this.#files.has(name)) this.#readFile(name);
+      const paths = new Set(directories.flatMap(listPaths));
+      for (const path of this.#files.keys()) if (!paths.has(path)) this.#files.delete(path);
+      for (const path of paths) if (!this.#files.has(path)) this.#readFile(path);
       results = this.#liveResults();
       this.#failure = "";
     } catch (error) {
       // Keep the previous results: a failed read is not an empty one.
-      if (messageOf(error) !== this.#failure) logger.warn("Failed to read the CNI result cache", { directory, error });
+      if (messageOf(error) !== this.#failure)
+        logger.warn("Failed to read the CNI result cache", { directories, error });
       // A burst of new pods can interrupt the listing of links, and their packets are waiting.
       this.#readAfter(this.#failure === "" ? RETRY_MS : INTERVAL_MS.polled);
       this.#failure = messageOf(error);
@@ -119,16 +125,15 @@ export class ResultCache {
     onResults(results);
   }
 
-  #readFile(name: string): void {
-    const { bootTimeMs, directory } = this.#options;
-    const path = join(directory, name);
+  #readFile(path: string): void {
+    const { bootTimeMs } = this.#options;
     let text: string;
     let writtenAtMs: number;
     try {
       const stat = lstatSync(path);
       writtenAtMs = stat.mtimeMs;
       if (!stat.isFile() || stat.size > MAX_FILE_BYTES || writtenAtMs < bootTimeMs()) {
-        this.#files.set(name, undefined);
+        this.#files.set(path, undefined);
         return;
       }
       text = readFileSync(path, "utf8");
@@ -139,7 +144,7 @@ export class ResultCache {
     const result = parseCniResult(text);
     // The runtime may still be writing a file that does not end its JSON object.
     if (result !== undefined || text.trimEnd().endsWith("}"))
-      this.#files.set(name, result && { ...result, writtenAtMs });
+      this.#files.set(path, result && { ...result, writtenAtMs });
   }
 
   #liveResults(): LiveResult[] {
@@ -161,6 +166,10 @@ export class ResultCache {
     this.#live = live;
     return [...live.values()];
   }
+}
+
+function listPaths(directory: string): string[] {
+  return isMissing(directory) ? [] : listDirectory(directory).map((name) => join(directory, name));
 }
 
 /** A host without the directory polls for it, and an exception costs much more than this check. */

@@ -1,7 +1,7 @@
+import { isStaticUid } from "@bulrush/calc";
 import { isDeepStrictEqual } from "node:util";
 import type { Scope, Update } from "@bulrush/model";
 import type { Sandbox } from "@bulrush/proto";
-import { isStaticUid } from "./cni-result.ts";
 
 /**
  * Lists the namespaces of this node's static pods. A static pod needs its namespace's policy as soon as its mirror pod is

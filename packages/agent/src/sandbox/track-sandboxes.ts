@@ -1,4 +1,6 @@
+import { join } from "node:path";
 import type { CancelTimer } from "@bulrush/base";
+import { isStaticUid } from "@bulrush/calc";
 import type { FelixConfig } from "@bulrush/config";
 import { DatastoreError, openPodAddressWriter, type PodAddressWriter } from "@bulrush/datastore";
 import { sameValue } from "@bulrush/model";
@@ -11,7 +13,6 @@ import type { AgentListener } from "../listener.ts";
 import type { ProcessOptions } from "../config/local-settings.ts";
 import { datastoreOf } from "../source/datastore-writer.ts";
 import { AddressPublisher } from "./address-publisher.ts";
-import { isStaticUid } from "./cni-result.ts";
 import { type LiveResult, ResultCache } from "./result-cache.ts";
 
 /**
@@ -103,7 +104,8 @@ export function trackSandboxes({ clock, config, env, logger, random }: TrackerCo
     onMissing: ({ uid }) => update(uid),
   });
   const cache = new ResultCache({
-    directory: config.CNIResultDir,
+    // cri-dockerd keeps its cache one level deeper than containerd and CRI-O.
+    directories: [config.CNIResultDir, join(config.CNIResultDir, "../cache/results")],
     clock,
     logger,
     bootTimeMs: () => bootTimeMs(clock),

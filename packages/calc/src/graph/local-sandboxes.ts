@@ -28,8 +28,13 @@ interface Endpoint {
 }
 
 /** Returns whether a sandbox belongs to the pod of this endpoint, given that their names are equal. */
-export function isPodOf({ uid }: Sandbox, { uid_hash }: WorkloadEndpoint): boolean {
+export function isPodOf({ uid }: Pick<Sandbox, "uid">, { uid_hash }: WorkloadEndpoint): boolean {
   return uid === "" || uid_hash === undefined || uid_hash === uidHash(uid);
+}
+
+/** Returns whether a UID is that of a static pod. The kubelet derives those from a hash; the API server uses UUIDs. */
+export function isStaticUid(uid: string): boolean {
+  return /^[0-9a-f]{32}$/.test(uid);
 }
 
 /**

@@ -121,6 +121,11 @@ export class ScopeIndex {
     return this.#enforcedPolicies === 0 && !this.#isAbsenceAnnounced;
   }
 
+  hasWorkloads(node: string): boolean {
+    const paths = this.#pathsByTag.get(TAGS.endpoints(node)) ?? new Set<string>();
+    return paths.values().some((path) => this.#kvs.get(path)?.key.type === "WorkloadEndpoint");
+  }
+
   /** Tells every node that the cluster has no policy, if that is so. The caller sets the pace, because nodes rewrite their rules. */
   announceAbsence(): void {
     if (this.hasUnannouncedAbsence) this.#setAbsence(true);
