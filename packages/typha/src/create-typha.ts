@@ -3,6 +3,7 @@ import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { assert, must } from "@bulrush/base";
 import type { LoadedConfig } from "@bulrush/config";
 import { createSyncers, type DatastoreConfig } from "@bulrush/datastore";
+import { formatKey } from "@bulrush/model";
 import { SYNCER_TYPES, type SyncerType } from "@bulrush/proto";
 import { ROUTES } from "@bulrush/proto/admin";
 import { type Auth, type AuthDependencies, createAuth, serverPortAccess } from "@bulrush/server-runtime";
@@ -33,8 +34,11 @@ import { DEFAULT_SERVER_SETTINGS } from "./server/settings.ts";
 import { SyncServer } from "./server/sync-server.ts";
 import type { TlsMaterial } from "./server/tls-material.ts";
 import { type TaintCluster, taintCluster } from "./startup-taint/taint-cluster.ts";
-import type { TaintReviewOptions } from "./startup-taint/taint-review.ts";
 import { TaintSweeper } from "./startup-taint/taint-sweeper.ts";
+
+/** The API server waits 5 s for the webhook that adds the startup taint. */
+const TAINT_REVIEW_TIMEOUT_MS = 2000;
+const TAINT_SWEEP_TIMEOUT_MS = 10_000;
 
 /** Dependencies that the host process provides to Typha, such as the clock and logger. The caller owns them. */
 export interface TyphaDependencies extends DatastoreOpeners, AuthDependencies, DaemonRuntime {
@@ -87,21 +91,26 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
   /** Loads the webhook on demand, so that a Typha without it does not pay for its code. */
   async function startWebhook(): Promise<HttpServerHandle> {
     const { serveRefusals } = await import("./webhook/webhook-server.ts");
-    return serveRefusals({ ...deps, config, datastore, pipeline: parts.felix, taint: taintOptions });
+    const cluster = taintRequests(TAINT_REVIEW_TIMEOUT_MS);
+    const readDaemonSet = async () => (config.AgentDaemonSet ? cluster.daemonSet(config.AgentDaemonSet) : undefined);
+    const taint = { logger: deps.logger, isNeeded: isTaintNeeded, readDaemonSet };
+    return serveRefusals({ ...deps, config, datastore, pipeline: parts.felix, taint });
   }
 
-  function taintOptions(signal: AbortSignal): TaintReviewOptions & { readonly cluster: TaintCluster } {
-    const { felix, nodes } = parts;
-    return {
-      logger: deps.logger,
-      cluster: taintCluster(auth.fetch, config.K8sNamespace, signal),
-      hasPolicy: () => felix.hasEnforcedPolicy,
-      taintedNodes: () => (felix.cache.wasInSync && nodes.taintedNodes()) || [],
-    };
+  function isTaintNeeded(): boolean {
+    return config.AddStartupTaint && parts.felix.hasEnforcedPolicy && !isClusterPaused(parts.felix);
+  }
+
+  function taintRequests(timeoutMs: number): TaintCluster {
+    const { signal } = stopping;
+    return taintCluster((request) => auth.fetch({ ...request, signal, timeoutMs }), config.K8sNamespace);
   }
 
   function sweepTaints(daemonSet: string): void {
-    const sweeper = new TaintSweeper({ ...taintOptions(stopping.signal), clock: deps.clock, daemonSet });
+    const { clock, logger } = deps;
+    const cluster = taintRequests(TAINT_SWEEP_TIMEOUT_MS);
+    const taintedNodes = (): readonly string[] => (parts.felix.cache.wasInSync && parts.nodes.taintedNodes()) || [];
+    const sweeper = new TaintSweeper({ clock, logger, cluster, daemonSet, isNeeded: isTaintNeeded, taintedNodes });
     void sweeper.run(stopping.signal);
   }
 
@@ -173,6 +182,10 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
     reload: (loaded) => limits.setLocal(loaded),
     stop: () => (stopped ??= shutDown()),
   };
+}
+
+function isClusterPaused({ cache }: Pipeline): boolean {
+  return cache.head.snapshot.get(formatKey({ type: "GlobalConfig", name: "EnforcementPaused" }))?.value === "true";
 }
 
 /** The connected components of one replica. */
@@ -302,7 +315,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
   });
 
   function demand(): ReplicaDemand | undefined {
-    if (nodes.nodeResources === undefined) return undefined;
+    if (nodes.nodeResources === undefined || limits.hasFixedReplicas !== false) return undefined;
     const { upper, connectionsPerNode } = limits.settings;
     const syncerTypes = balancer === undefined ? connectionsPerNode || 1 : balancer.knownSyncerTypes;
     return { nodes: nodes.nodeResources, syncerTypes, upper, isCurrent: deps.health.summary().ready };

@@ -75,7 +75,8 @@ data: {token: {{ b64enc $token | quote }}}
 {{- end }}
 {{- $_ := set $clients $verb (dict "service" $server.service "port" $server.port "caBundle" $caBundle "token" $token) }}
 {{- end }}
-{{- $annotations := dict }}
+{{- /* AKS otherwise adds to every namespaceSelector, which exempts kube-system and makes the next server-side apply fail. */}}
+{{- $annotations := dict "admissions.enforcer/disabled" "true" }}
 {{- if $isInjected }}
   {{- $_ := set $annotations "cert-manager.io/inject-ca-from" (printf "%s/typha-webhook-certs" .Release.Namespace) }}
 {{- end }}
@@ -90,10 +91,8 @@ metadata:
   name: bulrush
   labels:
     {{- include "bulrush.labels" (list . "calico-typha") | nindent 4 }}
-  {{- with $annotations }}
   annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+    {{- toYaml $annotations | nindent 4 }}
 webhooks:
   {{- range $verb := keys $clients | sortAlpha | reverse }}
   {{- /* Typha refuses no deletion of a policy, but one can break connections. */}}
@@ -214,7 +213,7 @@ metadata:
   labels:
     {{- include "bulrush.labels" (list . "calico-typha") | nindent 4 }}
   annotations:
-    {{- merge (include "bulrush.startupTaint.pruneLast" . | fromYaml) $annotations | toYaml | nindent 4 }}
+    {{- toYaml $annotations | nindent 4 }}
 webhooks:
   # Nodes must be able to join while Typha is down, because Typha may need one of them.
   - name: startup-taint.bulrush.io
@@ -223,59 +222,28 @@ webhooks:
     failurePolicy: Ignore
     timeoutSeconds: 5
     {{- include "bulrush.webhook.clientConfig" (list . "taint" $clients) | nindent 4 }}
-    matchConditions:
-      {{- include "bulrush.startupTaint.covers" . | nindent 6 }}
     rules:
       - apiGroups: [""]
         apiVersions: [v1]
         operations: [CREATE]
         resources: [nodes]
-  # An upgrade or a rollback that turns the taint off updates Typha's ServiceAccount before it takes away Typha's pods and
-  # rights. Typha frees the Nodes that it tainted before it admits that write.
-  - name: free-nodes.bulrush.io
-    admissionReviewVersions: [v1]
-    sideEffects: NoneOnDryRun
-    failurePolicy: Ignore
-    timeoutSeconds: 20
-    {{- include "bulrush.webhook.clientConfig" (list . "taint" $clients) | nindent 4 }}
-    namespaceSelector:
-      matchLabels: {kubernetes.io/metadata.name: {{ quote .Release.Namespace }}}
-    objectSelector:
-      matchLabels: {bulrush.io/startup-taint: enabled}
-    matchConditions:
-      - name: turns-the-taint-off
-        expression: >-
-          request.name == 'bulrush-typha' &&
-          (object == null || !object.metadata.?labels[?'bulrush.io/startup-taint'].hasValue())
-    rules:
-      - apiGroups: [""]
-        apiVersions: [v1]
-        operations: [UPDATE, DELETE]
-        resources: [serviceaccounts]
 {{- end }}
-{{- /* These roles are installed with the admission policies and their bindings with the webhook, so each right needs both. */}}
-{{- $bindings := dict }}
-{{- if include "bulrush.restore.enabled" . }}{{ $_ := set $bindings "bulrush-restore" "bulrush-manager" }}{{ end }}
-{{- if include "bulrush.startupTaint.isAdded" . }}{{ $_ := set $bindings "bulrush-free-nodes" "bulrush-typha" }}{{ end }}
-{{- range $role, $account := $bindings }}
+{{- /* The role is installed with the admission policies and its binding with the webhook, so the right needs both. */}}
+{{- if include "bulrush.restore.enabled" . }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: {{ $role }}
+  name: bulrush-restore
   labels:
-    {{- include "bulrush.labels" (list $ "bulrush-admission") | nindent 4 }}
-  {{- if eq $role "bulrush-free-nodes" }}
-  annotations:
-    {{- include "bulrush.startupTaint.pruneLast" $ | nindent 4 }}
-  {{- end }}
+    {{- include "bulrush.labels" (list . "bulrush-admission") | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: {{ $role }}
+  name: bulrush-restore
 subjects:
   - kind: ServiceAccount
-    name: {{ $account }}
-    namespace: {{ $.Release.Namespace | quote }}
+    name: bulrush-manager
+    namespace: {{ .Release.Namespace | quote }}
 {{- end }}
 {{- end }}

@@ -50,7 +50,6 @@ describe("the taint of new Nodes", { skip: skipWithoutKube() }, () => {
   let kube: KubeServer;
   let typha: TyphaProcess;
   let webhook: Webhook;
-  let earlierChart: string;
   let port = 0;
 
   async function helm(...args: string[]): Promise<unknown> {
@@ -65,11 +64,11 @@ describe("the taint of new Nodes", { skip: skipWithoutKube() }, () => {
     return startupTaints(body as KubeObject).length > 0;
   }
 
-  /** Replaces the registration with the one that these Helm arguments render, and leads it to the Typha of this test. */
-  async function register(...args: string[]): Promise<void> {
+  /** Leads the registration to the Typha of this test. Helm cannot update it afterward, but it can create it again. */
+  async function register(): Promise<void> {
     const read = (file: string): string => readFileSync(join(webhook.directory, file), "utf8");
     const clientConfig = { url: `https://127.0.0.1:${port}/taint/${read("token")}`, caBundle: btoa(read("tls.crt")) };
-    const rendered = find(await render(args), REGISTRATION.kind, "bulrush")["webhooks"] as object[];
+    const rendered = find(await render(), REGISTRATION.kind, "bulrush")["webhooks"] as object[];
     await kube.admin.patch(REGISTRATION, { webhooks: rendered.map((each) => ({ ...each, clientConfig })) });
   }
 
@@ -91,20 +90,27 @@ describe("the taint of new Nodes", { skip: skipWithoutKube() }, () => {
     assert.deepEqual(await Promise.all(["plain", "karpenter", "operators"].map(taintsOf)), [[], [], [OPERATORS]]);
   }
 
+  /** Replaces Typha with one that has the chart's settings for the taint. */
+  async function startTypha(...args: string[]): Promise<void> {
+    await typha?.stop();
+    const chartEnv = envOf(containerOf(await render(args), "calico-typha"));
+    const { TYPHA_AGENTDAEMONSET = "", TYPHA_ADDSTARTUPTAINT = "true" } = chartEnv;
+    const kubeconfig = kube.kubeconfigFor("typha", await kube.admin.createToken(namespace, "bulrush-typha"));
+    const env = { ...webhook.env, TYPHA_AGENTDAEMONSET, TYPHA_ADDSTARTUPTAINT, TYPHA_INITIALIZEDATASTORE: "never" };
+    typha = await TyphaProcess.start({ kubeconfig, env });
+    await typha.until("Typha is ready", async () => (await typha.readiness()).ready);
+  }
+
   before(async () => {
     kube = await KubeServer.start();
     const checkout = join(tempDirectory(), "earlier");
     await extractEarlierCommit(checkout);
-    earlierChart = join(checkout, "deploy/helm/bulrush");
-    await helm("install", "bulrush", earlierChart, QUICK, "--no-hooks", "--set=startupTaint.enabled=false");
+    const earlierChart = join(checkout, "deploy/helm/bulrush");
+    await helm("install", "bulrush", earlierChart, QUICK, "--no-hooks");
     await withHooks(kube, helm("upgrade", "bulrush", CHART, QUICK));
     [port = 0] = await freePorts(1);
     webhook = await prepareWebhook(port);
-    const { TYPHA_AGENTDAEMONSET = "" } = envOf(containerOf(await render(), "calico-typha"));
-    const kubeconfig = kube.kubeconfigFor("typha", await kube.admin.createToken(namespace, "bulrush-typha"));
-    const env = { ...webhook.env, TYPHA_AGENTDAEMONSET, TYPHA_INITIALIZEDATASTORE: "never" };
-    typha = await TyphaProcess.start({ kubeconfig, env });
-    await typha.until("Typha is ready", async () => (await typha.readiness()).ready);
+    await startTypha();
   });
   after(async () => {
     await typha.stop();
@@ -123,7 +129,7 @@ describe("the taint of new Nodes", { skip: skipWithoutKube() }, () => {
     const [validating] = await clientConfigs("ValidatingWebhookConfiguration");
     assert.match(validating?.service?.path ?? "", /^\/validate\/\w+$/);
     const expected: unknown = JSON.parse(JSON.stringify(validating).replace("/validate/", "/taint/"));
-    assert.deepEqual(await clientConfigs(REGISTRATION.kind), [expected, expected]);
+    assert.deepEqual(await clientConfigs(REGISTRATION.kind), [expected]);
   });
 
   test("starts with the first policy that is enforced, and needs the token", async () => {
@@ -161,11 +167,12 @@ describe("the taint of new Nodes", { skip: skipWithoutKube() }, () => {
       { key: "team", value: "a", effect: "NoSchedule" },
       { key: "any", operator: "Exists" },
     ];
-    await register(
-      `--set-json=agent.affinity=${JSON.stringify(affinity)},agent.tolerations=${JSON.stringify(tolerations)}`,
-    );
-    await waitFor("the new conditions apply", async () => !(await wouldTaint(node("probe"))));
+    const placement = `agent.affinity=${JSON.stringify(affinity)},agent.tolerations=${JSON.stringify(tolerations)}`;
+    await kube.admin.delete(REGISTRATION);
+    await helm("upgrade", "bulrush", CHART, QUICK, "--no-hooks", `--set-json=${placement}`);
+    await register();
     const pool = { pool: "b" };
+    await waitFor("the webhook is called again", () => wouldTaint(node("probe", pool)));
     for (const [object, isCovered] of [
       [node("n", { size: "8" }), true],
       [node("n", { size: "4" }), false],
@@ -195,15 +202,30 @@ describe("the taint of new Nodes", { skip: skipWithoutKube() }, () => {
     await typha.until("the Node is freed", async () => (await taintsOf("plain")).length === 0);
     assert.deepEqual(await taintsOf("operators"), [OPERATORS]);
     assert.equal((await taintsOf("karpenter")).length, 1);
-    await helm("upgrade", "bulrush", CHART, QUICK, "--no-hooks", "--set=startupTaint.enabled=false");
-    assert.deepEqual(await taintsOf("karpenter"), []);
   });
 
-  test(`ends with a rollback to a revision of ${EARLIER.version} that has it off, without hooks`, async () => {
+  test("ends when it is turned off without hooks or pruning, as with kubectl apply", async () => {
+    await helm("upgrade", "bulrush", CHART, QUICK, "--no-hooks", "--set=startupTaint.enabled=false");
     await turnOnAndAddNodes();
+    await startTypha("--set=startupTaint.enabled=false");
+    await typha.until("the Nodes are freed", () =>
+      expectFreed().then(
+        () => true,
+        () => false,
+      ),
+    );
+    assert.equal(await wouldTaint(node("probe")), false);
+    await helm("upgrade", "bulrush", CHART, QUICK, "--no-hooks", "--set=startupTaint.enabled=false");
+    await startTypha();
+  });
+
+  test(`can still be removed after a rollback to ${EARLIER.version}`, async () => {
+    await turnOnAndAddNodes();
+    await kube.admin.delete(REGISTRATION);
     await helm("rollback", "bulrush", "1", "--no-hooks");
-    await expectFreed();
-    await assert.rejects(kube.admin.get(REGISTRATION), { status: 404 });
+    await kube.admin.patch(node("plain"), { metadata: { labels: { "kubernetes.io/os": "windows" } } });
+    await typha.until("the Node is freed", async () => (await taintsOf("plain")).length === 0);
+    await helm("upgrade", "bulrush", CHART, QUICK, "--no-hooks", "--set=startupTaint.enabled=false");
   });
 
   for (const [ending, args] of [
@@ -216,15 +238,4 @@ describe("the taint of new Nodes", { skip: skipWithoutKube() }, () => {
       await withHooks(kube, helm(...args));
       await expectFreed();
     });
-
-  test("an upgrade keeps the agents' right in a release that had it without the webhook", async () => {
-    // A new install without the webhook does not get the right, so this one adopts the binding.
-    await kube.admin.apply(find(await render([QUICK]), "ClusterRoleBinding", "bulrush-startup-taint"));
-    const values = [QUICK, "--no-hooks", "--set=startupTaint.enabled=true,webhook.enabled=false"];
-    await helm("install", "bulrush", earlierChart, "--take-ownership", "--force-conflicts", ...values);
-    await helm("upgrade", "bulrush", CHART, ...values);
-    const rbac = { apiVersion: "rbac.authorization.k8s.io/v1", kind: "ClusterRoleBinding" };
-    await kube.admin.get({ ...rbac, metadata: { name: "bulrush-startup-taint" } });
-    await assert.rejects(kube.admin.get({ ...rbac, metadata: { name: "bulrush-free-nodes" } }), { status: 404 });
-  });
 });

@@ -35,13 +35,14 @@ test("every pod tolerates both keys of the startup taint, also if the user repla
     }
 });
 
+const REMOVERS = ["bulrush-agent", "bulrush-cleanup", "bulrush-typha"];
 for (const [args, isAdded, writers] of [
-  [[], true, ["bulrush-agent", "bulrush-cleanup", "bulrush-typha"]],
+  [[], true, REMOVERS],
   [["--set=cleanupOnUninstall=false"], true, ["bulrush-agent", "bulrush-free-nodes-hook", "bulrush-typha"]],
-  [["--set=networking.enabled=true"], false, ["bulrush-agent"]],
-  [["--set=startupTaint.enabled=false"], false, []],
+  [["--set=networking.enabled=true"], false, REMOVERS],
+  [["--set=startupTaint.enabled=false"], false, REMOVERS],
   [["--set=admissionPolicies.enabled=false"], false, []],
-  [["--set=webhook.enabled=false"], false, []],
+  [["--set=webhook.enabled=false"], false, REMOVERS],
   [MIGRATION, false, []],
 ] as [readonly string[], boolean, string[]][])
   test(`with ${args[0] ?? "the defaults"}, Nodes are ${isAdded ? "" : "not "}tainted, and a policy confines each writer`, async () => {
@@ -66,7 +67,7 @@ for (const [args, isAdded, writers] of [
 test("cert-manager injects its CA into the webhook that adds the taint", async () => {
   const { metadata } = find(await render(["--set=certs.from=cert-manager"]), "MutatingWebhookConfiguration", "bulrush");
   assert.deepEqual(metadata["annotations"], {
-    "argocd.argoproj.io/sync-options": "PruneLast=true",
+    "admissions.enforcer/disabled": "true",
     "cert-manager.io/inject-ca-from": "kube-system/typha-webhook-certs",
   });
 });
@@ -81,12 +82,4 @@ test("only webhook.failClosed=false admits a cluster-scoped policy that Typha ha
     const names = (webhooks as V1ValidatingWebhook[]).map(({ name }) => name);
     assert.equal(names.includes("require-validation.bulrush.io"), isRequired, values);
   }
-});
-
-test("Argo CD prunes what Typha needs to free the Nodes only after it has applied the rest", async () => {
-  const objects = await render([]);
-  const needed = objects.filter(({ metadata }) => metadata.name === "bulrush-free-nodes");
-  assert.equal(needed.length, 4);
-  for (const { kind, metadata } of [...needed, find(objects, "MutatingWebhookConfiguration", "bulrush")])
-    assert.partialDeepStrictEqual(metadata.annotations, { "argocd.argoproj.io/sync-options": "PruneLast=true" }, kind);
 });

@@ -67,10 +67,15 @@ test("the script and cert-manager give the API server a certificate for the Serv
     ["bulrush-manager", "cert-manager.bulrush.invalid"],
   ]);
   assert.deepEqual(find(managed, REGISTRATION, "bulrush").metadata["annotations"], {
+    "admissions.enforcer/disabled": "true",
     "cert-manager.io/inject-ca-from": "kube-system/typha-webhook-certs",
   });
-  for (const args of [MIGRATION, ["--set=webhook.enabled=false"]])
-    assert.doesNotMatch(JSON.stringify(await render(args)), /webhook/i);
+  // The uninstall hook keeps its right to check that nothing adds the startup taint.
+  const checksTaint = '"resources":["mutatingwebhookconfigurations"],"resourceNames":["bulrush"],"verbs":["get"]';
+  for (const args of [MIGRATION, ["--set=webhook.enabled=false"]]) {
+    const text = JSON.stringify(await render(args));
+    assert.doesNotMatch(text.replace(checksTaint, ""), /webhook/i);
+  }
 });
 
 describe("validating webhook", { skip: skipWithoutKube() }, () => {

@@ -9,7 +9,7 @@ import {
   rollbackOf,
   type Update,
 } from "@bulrush/model";
-import { isEnforcingAgent, limitOf } from "@bulrush/fleet";
+import { isEnforcingAgent, isPausedAgent, limitOf } from "@bulrush/fleet";
 import type { PeerState, ReplicaCompareRequest, Rollout, RolloutRequest } from "@bulrush/proto/admin";
 import { syncTlsSettings } from "../config/load-typha-config.ts";
 import type { TyphaConfig } from "../config/typha-table.ts";
@@ -51,6 +51,10 @@ export function createFleet(components: FleetComponents): FleetParts {
   );
   const propagation = server.propagation("felix");
   const load = () => ({ streams: server.sessions().length, limit: limitOf(loadView(components)) });
+  const excludedNodes = (): string[] | undefined => {
+    const withPods = nodes.excludedNodes().filter((node) => felix.stream.scopes?.hasWorkloads(node));
+    return withPods.length > 0 ? withPods : undefined;
+  };
   const local = {
     state(isBrief = false): PeerState {
       const clientCertificates = server.sessions().flatMap(({ transport }) => transport.certificate ?? []);
@@ -82,9 +86,10 @@ export function createFleet(components: FleetComponents): FleetParts {
         .map(({ hostname, appliedSequence, nodeReport }) => ({
           hostname,
           appliedSequence,
-          ...(nodeReport?.rejected.length && { nodeReport }),
+          ...(nodeReport && (nodeReport.rejected.length > 0 || isPausedAgent({ nodeReport })) && { nodeReport }),
         })),
       nodes: request.wantsNodes ? nodes.agentNodes() : undefined,
+      excludedNodes: request.wantsNodes ? excludedNodes() : undefined,
     }),
   };
   let sampled = 0;
@@ -99,6 +104,7 @@ export function createFleet(components: FleetComponents): FleetParts {
       local,
       nodes: () => nodes.agentNodes(),
       taintedNodes: () => nodes.taintedNodes(),
+      excludedNodes,
     }),
     measure() {
       const { p99Ms } = propagation.view(sampled);

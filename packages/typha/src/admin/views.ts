@@ -67,7 +67,7 @@ function statusView(components: Components, startedAt: string): StatusView {
     ...(cause && { notReadyReason: truncate(cause.detail || `${cause.name} has not reported`, MAX_REASON_LENGTH) }),
     ...loadView(components),
     limits: limits.view(),
-    ...(scaler && { scaling: { problem: scaler.problem ?? null } }),
+    ...(scaler && limits.hasFixedReplicas !== true && { scaling: { problem: scaler.problem ?? null } }),
     // Remove duplicates, because syncers that watch the same resource kind report the same problems.
     problems: [...new Set(storedProblems(components).map(problemLine))],
   };

@@ -23,12 +23,15 @@ export const LIVE_SETTINGS: ReadonlySet<string> = new Set<keyof TyphaConfig>([
   "ConnectionDropIntervalSecs",
 ]);
 
+/** The chart sets this annotation of the ConfigMap to "fixed" if it states the number of replicas. */
+const REPLICAS_ANNOTATION = "bulrush.io/replicas";
+
 const RETRY_MS = 5000;
 /** Watches are short, so that a hung connection delays a change of the limits by seconds and not by minutes. */
 const WATCH_SECONDS = 10;
 
 interface ConfigMap {
-  readonly metadata?: { readonly uid?: string };
+  readonly metadata?: { readonly uid?: string; readonly annotations?: Readonly<Record<string, string>> };
   readonly data?: LimitsData;
 }
 
@@ -46,18 +49,25 @@ export class LiveLimits {
   /** Undefined until the ConfigMap has been valid once. */
   #tuned: readonly string[] | undefined;
   #configMapUid: string | undefined;
+  #hasFixedReplicas: boolean | undefined;
 
   /** Starts with the defaults if `config` has impossible bounds. `onChange` is not called for the initial settings. */
   constructor(config: TyphaConfig, logger: Logger, onChange: (settings: LimitSettings) => void) {
     this.#config = config;
     this.#logger = logger;
     this.#onChange = onChange;
+    if (!config.LimitsConfigMapEnabled) this.#hasFixedReplicas = false;
     const local = localLimits(config);
     this.#settings = this.#report("local", impossibleBounds(local)) ? local : DEFAULT_LIMITS;
   }
 
   get settings(): LimitSettings {
     return this.#settings;
+  }
+
+  /** True if Typha must not scale its Deployment. Undefined until the ConfigMap has been read. */
+  get hasFixedReplicas(): boolean | undefined {
+    return this.#hasFixedReplicas;
   }
 
   view(): LimitsView {
@@ -112,6 +122,7 @@ export class LiveLimits {
     }
     const { metadata, data = {} } = configMap;
     this.#configMapUid = metadata?.uid;
+    this.#hasFixedReplicas = metadata?.annotations?.[REPLICAS_ANNOTATION] === "fixed";
     const settings = parseLimits(data);
     if (typeof settings === "string") {
       this.#report("ConfigMap", `${source} is invalid: ${settings}`);

@@ -175,6 +175,7 @@ const ROWS: readonly Row[] = [
   ["LimitsConfigMapEnabled", BOOL, false],
   ["ScaleDeployment", TEXT, ""],
   ["AgentDaemonSet", TEXT, ""],
+  ["AddStartupTaint", BOOL, true],
   ["ShutdownTimeoutSecs", SECONDS, 300],
   ["ShutdownConnectionDropIntervalMaxSecs", SECONDS, 1],
   ["K8sServicePollIntervalSecs", SECONDS, 30],

@@ -113,7 +113,12 @@ export const TYPHA_TABLE = {
   },
   AgentDaemonSet: {
     type: text(),
-    doc: "The agents' DaemonSet in `K8sNamespace`. If set, Typha removes the [startup taint](../how-to/kubernetes.md#protect-new-nodes-with-a-startup-taint) that it added from a Node that gets no pod of it.",
+    doc: "The agents' DaemonSet in `K8sNamespace`. Typha adds the [startup taint](../how-to/kubernetes.md#protect-new-nodes-with-a-startup-taint) only to the Nodes that it covers, and removes it from a Node that gets no pod of it.",
+  },
+  AddStartupTaint: {
+    type: bool(),
+    default: true,
+    doc: "Add the startup taint to new Nodes. If false, Typha removes the taints that it added.",
   },
   ReplicaName: {
     type: text(),
@@ -167,7 +172,7 @@ export const TYPHA_TABLE = {
   ScaleDeployment: {
     type: text(),
     default: "",
-    doc: "Typha's own Deployment in `K8sNamespace`, whose replicas then follow the node count. Empty turns scaling off.",
+    doc: "Typha's own Deployment in `K8sNamespace`, whose replicas then follow the node count. Empty turns scaling off, and so does the annotation `bulrush.io/replicas: fixed` on the ConfigMap of the limits.",
   },
   ShutdownTimeoutSecs: { type: seconds(), default: 300, doc: "Time allowed for draining all clients at shutdown." },
   ShutdownConnectionDropIntervalMaxSecs: {

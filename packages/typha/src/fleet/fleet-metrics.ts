@@ -1,6 +1,6 @@
 /** An agent that is down cannot report that, so every replica exports the fleet's view of the agents. */
 import { type Clock, withTimeout } from "@bulrush/base";
-import { isAgent, isEnforcingAgent } from "@bulrush/fleet";
+import { isAgent, isEnforcingAgent, isPausedAgent } from "@bulrush/fleet";
 import type { FleetState, FleetView } from "@bulrush/proto/admin";
 import type { Metrics } from "@bulrush/runtime";
 import type { Fleet } from "./fleet.ts";
@@ -14,7 +14,7 @@ interface FleetMetricsOptions {
 
 interface NodeProblem {
   readonly node: string;
-  readonly reason: "missing" | "unknown" | "lagging" | "shadow" | "unreachable" | "new";
+  readonly reason: "missing" | "unknown" | "lagging" | "shadow" | "unreachable" | "new" | "paused" | "excluded";
 }
 
 /** The time that a scrape waits for the other replicas before it serves the previous result. */
@@ -78,7 +78,11 @@ function nodeProblems(state: FleetState, view: FleetView, isUnreachable: (node: 
   };
   const absent = (state.nodes ?? []).filter((node) => !enforcing.has(node));
   const lagging = view.problems.filter(({ kind, subject }) => kind === "AgentLagging" && !isUnreachable(subject));
+  const paused = new Set(clients.filter(isPausedAgent).map(({ hostname }) => hostname));
+  const excluded = (state.excludedNodes ?? []).filter((node) => !withAgent.has(node));
   const all: NodeProblem[] = [
+    ...[...paused].map((node) => ({ node, reason: "paused" as const })),
+    ...excluded.map((node) => ({ node, reason: "excluded" as const })),
     ...absent.map((node) => ({ node, reason: reasonOfAbsence(node) })),
     ...lagging.map(({ subject }) => ({ node: subject, reason: "lagging" as const })),
   ];

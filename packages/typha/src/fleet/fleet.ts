@@ -41,6 +41,8 @@ export interface FleetOptions {
   readonly nodes: () => readonly string[] | undefined;
   /** Returns the Nodes that have the startup taint, if any. */
   readonly taintedNodes?: () => readonly string[] | undefined;
+  /** Returns the Nodes that have pods but should run no agent, if any. */
+  readonly excludedNodes?: () => readonly string[] | undefined;
 }
 
 /** How long results are reused. Any number of readers causes at most one round of requests in this time. */
@@ -81,7 +83,12 @@ export class Fleet {
   /** Returns the states of all replicas, which may have been read up to {@link STATE_TTL_MS} ago. */
   async state(): Promise<FleetState> {
     const { replicas, discoveryError } = await this.#states();
-    return { replicas, discoveryError, nodes: this.#options.nodes(), taintedNodes: this.#options.taintedNodes?.() };
+    return { replicas, discoveryError, ...this.#nodes() };
+  }
+
+  #nodes(): Pick<FleetState, "excludedNodes" | "nodes" | "taintedNodes"> {
+    const { excludedNodes, nodes, taintedNodes } = this.#options;
+    return { nodes: nodes(), taintedNodes: taintedNodes?.(), excludedNodes: excludedNodes?.() };
   }
 
   /** Returns the health of the fleet. A replica that does not respond is reported as a problem, not thrown. */
@@ -97,7 +104,7 @@ export class Fleet {
     const clients = replicas.flatMap(
       ({ name, value }) => value?.clients.map((client) => ({ ...client, typha: name })) ?? [],
     );
-    return { clients, unreachable };
+    return { clients, unreachable, excludedNodes: this.#options.excludedNodes?.() };
   }
 
   /** Explains the scope of a node on any replica. Returns undefined if it is not connected. Rejects if that is unknown. */
@@ -151,9 +158,8 @@ export class Fleet {
   }
 
   async #readStates(): Promise<Responses & { readonly view: FleetView }> {
-    const { clock, nodes, taintedNodes } = this.#options;
     const { replicas, discoveryError, stopped } = await this.#readReplicas(ROUTES.peerState.url);
-    const facts = { replicas, discoveryError, nodes: nodes(), taintedNodes: taintedNodes?.(), nowMs: clock.nowMs() };
+    const facts = { replicas, discoveryError, ...this.#nodes(), nowMs: this.#options.clock.nowMs() };
     const view = { ...assessFleet(facts), stopped };
     return { replicas, discoveryError, view };
   }

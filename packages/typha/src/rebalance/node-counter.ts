@@ -30,6 +30,11 @@ export class NodeCounter {
     return [...names, ...this.#hostsWithoutNode()].sort();
   }
 
+  /** Returns the sorted names of the Nodes that should run no agent. */
+  excludedNodes(): string[] {
+    return [...this.#names].flatMap(([name, runsAgent]) => (runsAgent ? [] : name)).sort();
+  }
+
   /** Returns the sorted names of the nodes that have the startup taint, or undefined if none has. */
   taintedNodes(): string[] | undefined {
     return this.#tainted.size === 0 ? undefined : [...this.#tainted].sort();

@@ -5,7 +5,7 @@
  * priority lets it preempt other pods.
  */
 import type { V1Node, V1Pod } from "@kubernetes/client-node";
-import { canSchedule, selects } from "./scheduling.ts";
+import { canSchedule, selects } from "@bulrush/kube/scheduling";
 
 const NOT_READY = "node.kubernetes.io/not-ready";
 const REVISION_LABEL = "pod-template-hash";

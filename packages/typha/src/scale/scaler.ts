@@ -10,6 +10,7 @@ import type { Scale, ScaleTarget } from "./scale-target.ts";
 const POLL_MS = 5000;
 /** Short, so that the first replica adds the others while `helm install --wait` still waits. */
 const STARTUP_POLL_MS = 250;
+const STARTUP_MS = 60_000;
 /** How long a surplus must last before one replica is removed. */
 const SCALE_DOWN_DELAY_MS = 300_000;
 /** While replicas lack a node, Nodes are listed again after this time per Node, which bounds the cost at any size. */
@@ -30,7 +31,7 @@ interface ScalerOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly target: ScaleTarget;
-  /** Returns undefined until the nodes have been counted. */
+  /** Returns undefined until the nodes have been counted, and while the number of replicas is fixed. */
   readonly demand: () => ReplicaDemand | undefined;
 }
 
@@ -53,10 +54,12 @@ export class Scaler {
   /** Scales the Deployment until `signal` aborts. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
+    const startedAtMs = clock.monotonicMs();
     while (!signal.aborted) {
       const demand = this.#options.demand();
       try {
-        if (demand !== undefined) await this.#reconcile(demand);
+        if (demand === undefined) this.#surplus = undefined;
+        else await this.#reconcile(demand);
         this.#problem = undefined;
       } catch (error) {
         if (signal.aborted) return;
@@ -65,7 +68,8 @@ export class Scaler {
         this.#problem = problem;
         this.#surplus = undefined;
       }
-      await sleep(clock, demand === undefined ? STARTUP_POLL_MS : POLL_MS, signal).catch(() => {});
+      const isStarting = demand === undefined && clock.monotonicMs() - startedAtMs < STARTUP_MS;
+      await sleep(clock, isStarting ? STARTUP_POLL_MS : POLL_MS, signal).catch(() => {});
     }
   }
 

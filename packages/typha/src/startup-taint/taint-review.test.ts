@@ -1,25 +1,24 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { silentLogger } from "@bulrush/runtime";
-import { reviewTaint, type TaintReviewOptions } from "./taint-review.ts";
+import type { V1DaemonSet } from "@kubernetes/client-node";
+import { TaintReviewer, type TaintReviewOptions } from "./taint-review.ts";
 
 const KEY = "startup-taint.cluster-autoscaler.kubernetes.io/bulrush";
 const KARPENTER_KEY = "readiness.k8s.io/bulrush";
 const added = (key: string): object => ({ key, value: "added-by-typha", effect: "NoSchedule" });
+const daemonSet = (spec: object) => ({ spec: { template: { spec } } }) as V1DaemonSet;
+const EVERYWHERE = daemonSet({ tolerations: [{ operator: "Exists" }] });
 
-const CLUSTER: TaintReviewOptions["cluster"] = {
-  isTurnedOn: () => Promise.resolve(true),
-  free: () => assert.fail("No Node should be freed"),
-};
-
-function review(request: object, options: Partial<TaintReviewOptions> = {}) {
-  const defaults = { logger: silentLogger, cluster: CLUSTER, hasPolicy: () => true, taintedNodes: () => ["n1"] };
-  return reviewTaint(Buffer.from(JSON.stringify({ request })), { ...defaults, ...options });
+function reviewer(options: Partial<TaintReviewOptions> = {}) {
+  const readDaemonSet = () => Promise.resolve(EVERYWHERE);
+  return new TaintReviewer({ logger: silentLogger, isNeeded: () => true, readDaemonSet, ...options });
 }
 
-async function patchOf(labels?: object, keys?: string[], options?: Partial<TaintReviewOptions>): Promise<unknown> {
-  const object = { metadata: { name: "n1", labels }, spec: { taints: keys?.map((key) => ({ key })) } };
-  const { allowed, patch } = await review({ kind: { kind: "Node" }, object }, options);
+async function patchOf(labels?: object, keys?: string[], webhook = reviewer()): Promise<unknown> {
+  const taints = keys?.map((key) => ({ key, effect: "NoSchedule" }));
+  const request = { kind: { kind: "Node" }, object: { metadata: { name: "n1", labels }, spec: { taints } } };
+  const { allowed, patch } = await webhook.review(Buffer.from(JSON.stringify({ request })));
   assert.equal(allowed, true);
   return patch && JSON.parse(atob(patch));
 }
@@ -33,35 +32,33 @@ test("adds the taint after a Node's own, with Karpenter's prefix on Karpenter's 
   assert.deepEqual(await patchOf({}, ["karpenter.sh/unregistered"]), next(KARPENTER_KEY));
 });
 
-test("adds no taint without a policy, once it is turned off, or to a Node that registers with one", async () => {
-  assert.equal(await patchOf({}, [], { hasPolicy: () => false }), undefined);
-  const cluster = { ...CLUSTER, isTurnedOn: () => Promise.resolve(false) };
-  assert.equal(await patchOf({}, [], { cluster }), undefined);
+test("adds no taint where none is needed, or to a Node that registers with one", async () => {
+  assert.equal(await patchOf({}, [], reviewer({ isNeeded: () => false })), undefined);
   for (const key of [KEY, KARPENTER_KEY]) assert.equal(await patchOf({}, [key]), undefined);
 });
 
-test("adds the taint if the API server does not say whether it is turned off", async () => {
-  const cluster = { ...CLUSTER, isTurnedOn: () => Promise.reject(new Error("429")) };
-  assert.notEqual(await patchOf({}, [], { cluster }), undefined);
+test("adds no taint to a Node that gets no agent", async () => {
+  const inPool = reviewer({ readDaemonSet: () => Promise.resolve(daemonSet({ nodeSelector: { pool: "a" } })) });
+  assert.notEqual(await patchOf({ pool: "a" }, ["node.kubernetes.io/not-ready"], inPool), undefined);
+  assert.equal(await patchOf({ pool: "b" }, [], inPool), undefined);
+  assert.equal(await patchOf({ pool: "a" }, ["gpu"], inPool), undefined);
+  assert.equal(await patchOf({}, [], reviewer({ readDaemonSet: () => Promise.resolve(undefined) })), undefined);
+  assert.equal(await patchOf({ type: "kwok" }), undefined);
+  assert.equal(await patchOf({}, ["virtual-kubelet.io/provider"]), undefined);
 });
 
-test("frees every Node before it admits the write that turns the taint off, and warns of a failure", async () => {
-  const tainted = Array.from({ length: 50 }, (_, i) => `n${i}`);
-  const freed: string[] = [];
-  function free(node: string): Promise<boolean> {
-    if (node === "n0") return Promise.reject(new Error("Patch Node n0: 500"));
-    if (node === "n49") tainted.push("late");
-    freed.push(node);
-    return Promise.resolve(true);
-  }
-  const options = { cluster: { ...CLUSTER, free }, taintedNodes: () => tainted };
-  const { allowed, warnings } = await review({ kind: { kind: "ServiceAccount" }, dryRun: false }, options);
-  assert.equal(allowed, true);
-  assert.deepEqual(freed, tainted.slice(1));
-  assert.match(warnings.join("\n"), /keep Bulrush's startup taint.*\nPatch Node n0: 500/);
+test("goes by the last DaemonSet that it read while the API server is overloaded", async () => {
+  let read = (): Promise<V1DaemonSet> => Promise.reject(new Error("429"));
+  const overloaded = read;
+  const webhook = reviewer({ readDaemonSet: () => read() });
+  assert.equal(await patchOf({}, [], webhook), undefined);
+  read = () => Promise.resolve(EVERYWHERE);
+  assert.notEqual(await patchOf({}, [], webhook), undefined);
+  read = overloaded;
+  assert.notEqual(await patchOf({}, [], webhook), undefined);
 });
 
-test("frees no Node in a dry run, and fails the call for another kind", async () => {
-  assert.deepEqual(await review({ kind: { kind: "ServiceAccount" }, dryRun: true }), { allowed: true, warnings: [] });
-  await assert.rejects(review({ kind: { kind: "Pod" }, object: { metadata: {}, spec: {} } }), /Expected an/);
+test("fails the call for another kind", async () => {
+  const request = { kind: { kind: "Pod" }, object: { metadata: {}, spec: {} } };
+  await assert.rejects(reviewer().review(Buffer.from(JSON.stringify({ request }))), /Expected an/);
 });

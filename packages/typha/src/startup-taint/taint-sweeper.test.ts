@@ -16,8 +16,7 @@ const POD = { containers: [], nodeSelector: { pool: "a" }, tolerations: [{ key: 
 function start(t: TestContext) {
   const clock = new ManualClock();
   const state = {
-    isTurnedOn: true,
-    hasPolicy: true,
+    isNeeded: true,
     pod: POD as V1PodSpec | undefined,
     hasPod: true,
     labels: { pool: "a" },
@@ -30,7 +29,6 @@ function start(t: TestContext) {
     return Promise.resolve(value);
   };
   const cluster: TaintCluster = {
-    isTurnedOn: () => answer(state.isTurnedOn),
     daemonSet: () => answer(state.pod && ({ spec: { template: { spec: state.pod } } } as V1DaemonSet)),
     node: (name) =>
       name === "broken"
@@ -42,7 +40,7 @@ function start(t: TestContext) {
       return answer(true);
     },
   };
-  const sources = { hasPolicy: () => state.hasPolicy, taintedNodes: () => state.tainted };
+  const sources = { isNeeded: () => state.isNeeded, taintedNodes: () => state.tainted };
   void new TaintSweeper({ clock, logger: silentLogger, cluster, daemonSet: "agent", ...sources }).run(t.signal);
 
   async function isFreedAfter(seconds: number, change: Partial<typeof state> = {}): Promise<boolean> {
@@ -59,14 +57,13 @@ for (const [condition, change, isFreed] of [
   ["its agent's pod waits for it to become ready", { taints: [ADDED, NOT_READY], hasPod: false }, false],
   [
     "the operator set the taint",
-    { taints: [{ key: KEY, effect: "NoSchedule" }], pod: undefined, hasPolicy: false },
+    { taints: [{ key: KEY, effect: "NoSchedule" }], pod: undefined, isNeeded: false },
     false,
   ],
   ["its labels no longer match", { labels: { pool: "b" } }, true],
   ["the DaemonSet selects other nodes", { pod: { ...POD, nodeSelector: { pool: "b" } } }, true],
   ["a taint keeps the agent's pod away", { taints: [ADDED, NOT_READY, GPU], hasPod: false }, true],
-  ["the last policy is deleted", { hasPolicy: false }, true],
-  ["the taint is turned off", { isTurnedOn: false }, true],
+  ["the last policy is deleted, or the taint is turned off", { isNeeded: false }, true],
 ] as [string, object, boolean][])
   test(`a Node ${isFreed ? "is freed" : "keeps the taint"} if ${condition}`, async (t) => {
     const { isFreedAfter } = start(t);

@@ -5,9 +5,10 @@
  */
 import { type Clock, messageOf, sleep } from "@bulrush/base";
 import { isAddedTaint } from "@bulrush/datastore";
+import { repellingTaints, selectsNode } from "@bulrush/kube/scheduling";
 import type { Logger } from "@bulrush/runtime";
 import type { V1DaemonSet, V1Node } from "@kubernetes/client-node";
-import { repellingTaints, selectsNode } from "../scale/scheduling.ts";
+import { coversNode } from "./agent-coverage.ts";
 import type { TaintCluster } from "./taint-cluster.ts";
 
 /** The pause between two sweeps. A sweep makes no request unless a Node has the taint. */
@@ -20,16 +21,12 @@ interface Cause {
   readonly reason: string;
   readonly graceMs: number;
 }
-const NOT_NEEDED: Cause = { reason: "the cluster has no policy, or the taint is turned off", graceMs: 0 };
+const NOT_NEEDED: Cause = { reason: "the cluster enforces no policy, or the taint is turned off", graceMs: 0 };
 const NOT_COVERED: Cause = { reason: "the agents' DaemonSet does not cover the node", graceMs: 0 };
 /** `kubectl replace --force` and Argo CD delete a DaemonSet to create it again. */
 const NO_DAEMON_SET: Cause = { reason: "the agents' DaemonSet does not exist", graceMs: 60_000 };
 /** For example, a quota refuses the pod, or it does not fit. The controller can also be minutes behind a large scale-up. */
 const NO_POD: Cause = { reason: "no agent pod was scheduled on the node", graceMs: 300_000 };
-
-/** The taints that Kubernetes, a cloud provider or Karpenter removes by itself. The chart's match conditions have the same. */
-const TEMPORARY_TAINT =
-  /^(node[.]kubernetes[.]io|node[.]cloudprovider[.]kubernetes[.]io)[/]|^karpenter[.]sh[/]unregistered$/;
 
 interface TaintSweeperOptions {
   readonly clock: Clock;
@@ -37,7 +34,8 @@ interface TaintSweeperOptions {
   readonly cluster: TaintCluster;
   /** The name of the agents' DaemonSet. */
   readonly daemonSet: string;
-  readonly hasPolicy: () => boolean;
+  /** Returns whether the taint is turned on, and the cluster enforces a policy. */
+  readonly isNeeded: () => boolean;
   /** Returns the Nodes that have a startup taint, whoever added it. Empty until Typha is in sync. */
   readonly taintedNodes: () => readonly string[];
 }
@@ -61,27 +59,24 @@ export class TaintSweeper {
   }
 
   async #sweep(signal: AbortSignal): Promise<void> {
-    const { clock, cluster, hasPolicy, taintedNodes } = this.#options;
+    const { clock, cluster, taintedNodes } = this.#options;
     const names = new Set(taintedNodes());
     for (const name of this.#suspects.keys()) if (!names.has(name)) this.#suspects.delete(name);
     if (names.size === 0) return;
 
-    const isTurnedOn = await cluster.isTurnedOn();
     const daemonSet = await cluster.daemonSet(this.#options.daemonSet);
     for (const name of names) {
       // One Node that cannot be freed must not hold back the others.
-      await this.#check(name, isTurnedOn && hasPolicy(), daemonSet).catch((error: unknown) =>
-        this.#warn(error, signal),
-      );
+      await this.#check(name, daemonSet).catch((error: unknown) => this.#warn(error, signal));
       await sleep(clock, NODE_INTERVAL_MS, signal);
     }
   }
 
-  async #check(name: string, isNeeded: boolean, daemonSet: V1DaemonSet | undefined): Promise<void> {
-    const { clock, logger, cluster } = this.#options;
+  async #check(name: string, daemonSet: V1DaemonSet | undefined): Promise<void> {
+    const { clock, logger, cluster, isNeeded } = this.#options;
     const node = await cluster.node(name);
     let cause: Cause | undefined;
-    if (node?.spec?.taints?.some(isAddedTaint)) cause = isNeeded ? await this.#causeOf(node, daemonSet) : NOT_NEEDED;
+    if (node?.spec?.taints?.some(isAddedTaint)) cause = isNeeded() ? await this.#causeOf(node, daemonSet) : NOT_NEEDED;
     if (cause === undefined) {
       this.#suspects.delete(name);
       return;
@@ -102,9 +97,9 @@ export class TaintSweeper {
     if (!selectsNode(pod, node)) return NOT_COVERED;
     // A pod stays on its node despite a later NoSchedule taint.
     if (await this.#options.cluster.hasPod(daemonSet, node.metadata?.name ?? "")) return undefined;
-    const repelling = repellingTaints(pod, node.spec?.taints ?? []);
-    if (repelling.length === 0) return NO_POD;
-    return repelling.every(({ key }) => TEMPORARY_TAINT.test(key)) ? undefined : NOT_COVERED;
+    if (!coversNode(pod, node)) return NOT_COVERED;
+    const hasTemporaryTaint = repellingTaints(pod, node.spec?.taints ?? []).length > 0;
+    return hasTemporaryTaint ? undefined : NO_POD;
   }
 
   #warn(error: unknown, signal: AbortSignal): void {

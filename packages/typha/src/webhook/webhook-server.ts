@@ -6,7 +6,7 @@ import type { DaemonRuntime, HttpServerHandle } from "@bulrush/runtime";
 import type { TyphaConfig } from "../config/typha-table.ts";
 import type { DatastoreConnection } from "../pipeline/datastore-connection.ts";
 import type { Pipeline } from "../pipeline/pipeline.ts";
-import { reviewTaint, type TaintReviewOptions } from "../startup-taint/taint-review.ts";
+import { TaintReviewer, type TaintReviewOptions } from "../startup-taint/taint-review.ts";
 import { reviewDeletion } from "./deletion-review.ts";
 import type { Findings, ReviewInput } from "./review.ts";
 
@@ -16,8 +16,8 @@ export interface RefusalOptions extends Pick<DaemonRuntime, "clock" | "logger" |
   readonly pipeline: Pick<Pipeline, "isLocked" | "ledger" | "tiers" | "throttledPaths">;
   readonly datastore?: Pick<DatastoreConnection, "ignoresApiGroup">;
   readonly budget?: Budget | undefined;
-  /** If set, the server also answers for the startup taint. `signal` aborts when the answer is due. */
-  readonly taint?: (signal: AbortSignal) => TaintReviewOptions;
+  /** If set, the server also answers for the startup taint. */
+  readonly taint?: TaintReviewOptions;
 }
 
 /** Fits the validation of the largest valid object, and the parsing of any body. */
@@ -26,6 +26,7 @@ const WORKER_HEAP_MIB = 256;
 /** Serves the webhook that refuses invalid, over-budget and unenforceable objects, and unsafe deletions. Validation runs in a worker thread. */
 export function serveRefusals(options: RefusalOptions): HttpServerHandle {
   const { config, pipeline, datastore, budget, taint, clock, logger, metrics } = options;
+  const taintReviewer = taint && new TaintReviewer(taint);
   const results = metrics.counterFamily({
     name: "bulrush_typha_admission_reviews",
     help: "Requests to the validating webhook, by result",
@@ -69,7 +70,7 @@ export function serveRefusals(options: RefusalOptions): HttpServerHandle {
     heapMiB: WORKER_HEAP_MIB,
     decide,
     // With a path of its own, a replica that does not know this webhook fails the call instead of refusing the Node.
-    ...(taint && { trusted: { path: "/taint", decide: (body, signal) => reviewTaint(body, taint(signal)) } }),
+    ...(taintReviewer && { trusted: { path: "/taint", decide: (body) => taintReviewer.review(body) } }),
     onUnauthorized: () => count("unauthorized"),
     clock,
     logger,

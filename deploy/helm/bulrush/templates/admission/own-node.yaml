@@ -46,16 +46,13 @@ spec:
         oldObject.status.?conditions.orValue([]).filter(condition, condition.type != 'NetworkUnavailable')
       message: An agent may change only the condition NetworkUnavailable in the status of its Node
       reason: Forbidden
-    # Applies even without startupTaint.enabled, because an upgrade that enables it grants the permission first.
     - expression: >-
         {{ include "bulrush.admission.unchanged" (list "spec" "'taints'") | indent 8 | trim }} &&
         (variables.taintsAfter == variables.taintsBefore || variables.taintsAfter ==
         variables.taintsBefore.filter(taint, !(taint.key in {{ include "bulrush.startupTaint.keys" . | fromYamlArray | toJson }})))
       message: An agent may change the spec of its Node only by removing the startup taint
       reason: Forbidden
-{{- end }}
 {{- /* This permission is not in the agent's own role, which the cleanup pods reuse after Helm has deleted the policy. */}}
-{{- if include "bulrush.startupTaint.enabled" . }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

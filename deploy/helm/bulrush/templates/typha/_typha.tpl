@@ -51,12 +51,13 @@ scheduler would put an evicted replica back on the node that is being drained, a
 - {name: TYPHA_K8SNAMESPACE, value: {{ .Release.Namespace | quote }}}
 - {name: TYPHA_K8SSERVICENAME, value: calico-typha}
 - {name: TYPHA_K8SPORTNAME, value: calico-typha}
-{{- if include "bulrush.typha.scalesItself" . }}
 - {name: TYPHA_SCALEDEPLOYMENT, value: calico-typha}
-{{- end }}
 - {name: TYPHA_AGENTNODESELECTOR, value: {{ include "bulrush.agent.nodeSelector" . | quote }}}
-{{- if include "bulrush.startupTaint.isAdded" . }}
+{{- if .Values.admissionPolicies.enabled }}
 - {name: TYPHA_AGENTDAEMONSET, value: bulrush-agent}
+{{- end }}
+{{- if not (include "bulrush.startupTaint.isAdded" .) }}
+- {name: TYPHA_ADDSTARTUPTAINT, value: "false"}
 {{- end }}
 {{- if include "bulrush.bgp" . }}
 - {name: TYPHA_BGPREQUIRED, value: "true"}

@@ -46,5 +46,9 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   {{- include "bulrush.metadata" (list . "bulrush-typha-limits" "calico-typha") | nindent 2 }}
+  {{- if not (include "bulrush.typha.scalesItself" .) }}
+  annotations:
+    bulrush.io/replicas: fixed
+  {{- end }}
 data:
   {{- toYaml $limits.data | nindent 2 }}

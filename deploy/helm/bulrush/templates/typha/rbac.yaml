@@ -34,7 +34,7 @@
 {{- end -}}
 {{- $objects := include "bulrush.rbac" (dict "root" . "name" "bulrush-typha" "component" "calico-typha" "Role" (include "bulrush.typha.namespaceRules" .) "ClusterRole" (include "bulrush.typha.rules" .)) | splitList "\n---\n" }}
 {{- $account := first $objects | fromYaml }}
-{{- /* Typha frees the Nodes that it tainted when this label goes: see free-nodes.bulrush.io in webhook.yaml. */}}
+{{- /* Without this label, a replica of 0.4.0 would free every joining Node during an upgrade. */}}
 {{- if include "bulrush.startupTaint.isAdded" . }}{{ $_ := set $account.metadata.labels "bulrush.io/startup-taint" "enabled" }}{{ end -}}
 {{ prepend (rest $objects) (toYaml $account) | join "\n---\n" }}
 ---

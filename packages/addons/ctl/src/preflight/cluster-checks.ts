@@ -7,6 +7,7 @@ import { checkDistribution } from "./distributions.ts";
 import { checkDomainNames } from "./domain-names.ts";
 import { checkFeatures } from "./features.ts";
 import { type Checks, type PreflightFinding, notChecked, once } from "./finding.ts";
+import { checkKarpenter } from "./karpenter.ts";
 import { checkBgp, checkHttpRules, checkVerdicts } from "./policies.ts";
 import {
   type NodeContainer,
@@ -44,6 +45,7 @@ export function clusterChecks(paths: readonly string[], io: CommandIo): Checks {
     cni: onKubernetes(checkCni),
     "kube-proxy": onKubernetes(checkKubeProxy),
     "other-enforcers": onKubernetes(async (found) => checkEnforcers(await nodes(), found)),
+    karpenter: () => (config?.type === "kubernetes" ? checkKarpenter(config) : []),
     "felix-environment": onKubernetes(async () =>
       checkEnvironment(await input(), await calicoEnvs(), await agentEnvs()),
     ),

@@ -13,7 +13,7 @@ export const preflight: Command = withOutputFormat({
   usage: ["preflight [-f PATH] [-o FORMAT]", "preflight --node NAME | --host [-o FORMAT]"],
   description: [
     "Check whether Bulrush fits a cluster, and can replace Calico's Felix and Typha. Each check reports pass, warn or fail, with a remedy. A check that cannot be made is listed below the table, and is a warning in JSON and YAML. The command changes nothing, and exits with 1 if any check fails or cannot read its input.",
-    "By default, it checks the cluster: the Kubernetes distribution, Calico installation, CNI plugin, kube-proxy, other policy enforcers, eBPF mode, BGP, unsupported features, the resolvers for domain names, settings and policies. With -f, it checks only the settings and policies in the manifests.",
+    "By default, it checks the cluster: the Kubernetes distribution, Calico installation, CNI plugin, kube-proxy, other policy enforcers, Karpenter, eBPF mode, BGP, unsupported features, the resolvers for domain names, settings and policies. With -f, it checks only the settings and policies in the manifests.",
     "With --host, it checks the node on which it runs instead: kernel features, CNI plugin, kube-proxy, other policy enforcers, eBPF mode, domain name support and the host firewall. This requires root with CAP_NET_ADMIN in the host network namespace, as in an agent pod, but no datastore.",
     DATASTORE_HELP,
   ],
