@@ -67,6 +67,22 @@ async function drainManager(cluster: Cluster): Promise<void> {
   await cluster.kubectl("uncordon", node);
 }
 
+/** A cordon evicts no anchor, so the manager must bring it along. */
+async function moveManager(cluster: Cluster): Promise<void> {
+  const node = await nodeOf(cluster, "bulrush-manager");
+  progress(`Replacing the manager while ${node} is cordoned`);
+  await cluster.kubectl("cordon", node);
+  await cluster.kubectl("delete", "pods", NAMESPACE, "--selector=k8s-app=bulrush-manager");
+  await waitForRollout(cluster);
+  const next = await nodeOf(cluster, "bulrush-manager");
+  await cluster.kubectl("uncordon", node);
+  const isFollowed = async (): Promise<boolean> => (await nodeOf(cluster, "bulrush-record-anchor")) === next;
+  await waitFor("the anchor to follow the manager", isFollowed, CLUSTER_WAIT);
+  const { stdout } = await bulrushctl(cluster, "status");
+  assert.ok(stdout.includes(`SQLite on ${next} (no volume)`), stdout);
+  assert.match(stdout, new RegExp(`The manager left node ${node} `));
+}
+
 async function uninstall(cluster: Cluster): Promise<void> {
   await cluster.apply(isolate("nobody"));
   const annotations = (): Promise<string> =>
@@ -87,6 +103,7 @@ export const recordOnNode: Scenario = {
       await addNodes(cluster, "ptp", 2);
       await installChart(cluster, "ptp");
       const replacements = await replaceManager(cluster);
+      await moveManager(cluster);
       await drainManager(cluster);
       await uninstall(cluster);
       return { replacements };

@@ -2,6 +2,7 @@ import { createAuth, stateDirectory } from "@bulrush/server-runtime";
 import type { HttpServerHandle } from "@bulrush/runtime";
 import { serveAdvice } from "./advice/serve-advice.ts";
 import { StoredIndex } from "./advice/stored-index.ts";
+import { trackRecordNode } from "./anchor/track-record-node.ts";
 import { flowRoutes } from "./api/flow-routes.ts";
 import { isolationRoute, serveApi } from "./api/serve-api.ts";
 import { addTenantRoutes } from "./api/tenant-routes.ts";
@@ -63,6 +64,7 @@ export function createManager(settings: ManagerConfig, deps: ManagerDependencies
     restores,
     lastError: () => source.lastError(),
     problems: () => record.problems(),
+    losses: trackRecordNode(context),
   });
   const api = serveApi(context, { ...sources, state, status });
   const advice = serveAdvice(context, auth.reviewer, record, index);

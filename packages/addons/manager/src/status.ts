@@ -63,6 +63,8 @@ export function trackStatus(
     readonly restores: TaskHealth;
     readonly lastError: () => string | undefined;
     readonly problems: () => readonly RecordProblem[];
+    /** These need no action, so no metric counts them. */
+    readonly losses: () => readonly RecordProblem[];
   },
 ): () => ManagerStatus {
   const name = hostname();
@@ -93,6 +95,7 @@ export function trackStatus(
     const warnings = [
       ...(isOutOfSync ? [notInSync()] : []),
       ...components.problems(),
+      ...components.losses(),
       ...(config.StateDirIsEphemeral && config.DatabaseURL === "" ? [EPHEMERAL] : []),
     ].map((problem) => ({ ...problem, severity: "warning" as const, subject: "manager" }));
     const lacksState = isOutOfSync && isInCluster && (config.PolicyStatus !== "off" || config.RestoreExpired);
@@ -107,6 +110,7 @@ export function trackStatus(
     const storage = config.DatabaseURL === "" ? "SQLite" : "PostgreSQL";
     const certificate = readCertificate(config.ServerCertFile);
     const { sequence, size: keys } = state;
-    return { name, version, storage, hasTypha, epoch, sequence, keys, ...(certificate && { certificate }), problems };
+    const optional = { ...(certificate && { certificate }), ...(config.StateDirNode && { node: config.StateDirNode }) };
+    return { name, version, storage, hasTypha, epoch, sequence, keys, ...optional, problems };
   };
 }

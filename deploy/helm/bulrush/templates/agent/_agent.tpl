@@ -46,10 +46,14 @@ tolerations:
 {{- toYaml $affinity }}
 {{- end }}
 
+{{/* Non-empty if the agent writes to a directory of another user: often the CNI binaries', and always the flow record's. */}}
+{{- define "bulrush.agent.overridesOwners" -}}
+{{ if or (include "bulrush.agent.installsCni" .) (eq (include "bulrush.manager.storage" .) "node") }}true{{ end }}
+{{- end }}
+
 {{- define "bulrush.agent.container" -}}
 {{- $capabilities := list "NET_ADMIN" }}
-{{- /* The CNI binary directory often belongs to a user other than root. */}}
-{{- if include "bulrush.agent.installsCni" . }}{{ $capabilities = append $capabilities "DAC_OVERRIDE" }}{{ end -}}
+{{- if include "bulrush.agent.overridesOwners" . }}{{ $capabilities = append $capabilities "DAC_OVERRIDE" }}{{ end -}}
 image: {{ include "bulrush.image" (list . "bulrush-agent") }}
 {{ include "bulrush.containerDefaults" (list . $capabilities) }}
 resources:
@@ -74,6 +78,9 @@ resources:
 # The CNI directory is always set, so that the agent can remove its configuration after the gate is turned off.
 - {name: FELIX_CNICONFDIR, value: {{ print "/host" .Values.cni.confDir | quote }}}
 - {name: FELIX_CNIRESULTDIR, value: /host/var/lib/cni/results}
+{{- if include "bulrush.agent.overridesOwners" . }}
+- {name: FELIX_FLOWRECORDDIR, value: /flow-record}
+{{- end }}
 {{- if include "bulrush.agent.installsCni" . }}
 - {name: FELIX_CNIBINDIR, value: {{ print "/host" .Values.cni.binDir | quote }}}
 - {name: FELIX_CNIGATEENABLED, value: "true"}
@@ -130,7 +137,7 @@ resources:
 {{- if not .Values.agent.terminateDeniedConnections }}
 - {name: FELIX_TERMINATEDENIEDCONNECTIONS, value: "false"}
 {{- end }}
-{{- if include "bulrush.startupTaint.enabled" . }}
+{{- if .Values.admissionPolicies.enabled }}
 - {name: FELIX_REMOVESTARTUPTAINT, value: "true"}
 {{- end }}
 - {name: FELIX_HEALTHENABLED, value: "true"}
@@ -152,9 +159,11 @@ resources:
 {{- /* These mounts keep the node's paths, so that the agent's messages name the configured directories. */}}
 - {name: cni-conf, mountPath: {{ print "/host" .Values.cni.confDir | quote }}}
 - {name: cni-results, mountPath: /host/var/lib/cni/results, readOnly: true}
+- {name: cri-dockerd-results, mountPath: /host/var/lib/cni/cache, readOnly: true}
 {{- if include "bulrush.agent.installsCni" . }}
 - {name: cni-bin, mountPath: {{ print "/host" (include "bulrush.agent.cniBinMount" .) | quote }}}
 {{- end }}
+- {name: flow-record, mountPath: /flow-record}
 - {name: tmp, mountPath: /tmp}
 {{- end }}
 
@@ -171,10 +180,14 @@ resources:
   hostPath: {path: {{ .Values.cni.confDir | quote }}, type: DirectoryOrCreate}
 - name: cni-results
   hostPath: {path: {{ .Values.cni.resultDir | quote }}, type: DirectoryOrCreate}
+- name: cri-dockerd-results
+  hostPath: {path: /var/lib/cni/cache, type: DirectoryOrCreate}
 {{- if include "bulrush.agent.installsCni" . }}
 - name: cni-bin
   hostPath: {path: {{ include "bulrush.agent.cniBinMount" . | quote }}, type: DirectoryOrCreate}
 {{- end }}
+- name: flow-record
+  {{ include "bulrush.manager.nodeVolume" . }}
 - name: tmp
   emptyDir: {}
 {{- end }}

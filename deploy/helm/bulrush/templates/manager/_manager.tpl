@@ -129,6 +129,11 @@ also clean one node of a running installation, so the record stays if a manager 
 {{- if eq (include "bulrush.manager.storage" .) "ephemeral" }}
 - {name: MANAGER_STATEDIRISEPHEMERAL, value: "true"}
 {{- end }}
+{{- if eq (include "bulrush.manager.storage" .) "node" }}
+- name: MANAGER_STATEDIRNODE
+  valueFrom:
+    fieldRef: {fieldPath: spec.nodeName}
+{{- end }}
 {{- if include "bulrush.policyStatus.enabled" . }}
 - {name: MANAGER_POLICYSTATUS, value: {{ ternary "annotations" "events" .Values.admissionPolicies.enabled }}}
 {{- end }}

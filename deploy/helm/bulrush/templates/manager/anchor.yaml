@@ -13,7 +13,7 @@ kind: Deployment
 metadata:
   {{- include "bulrush.metadata" (list . "bulrush-record-anchor") | nindent 2 }}
 spec:
-  replicas: 1
+  # The count is left at its default of 1, because the manager scales the anchor down and up to make it follow.
   revisionHistoryLimit: 2
   selector:
     matchLabels:

@@ -2,15 +2,22 @@
 - apiGroups: [discovery.k8s.io]
   resources: [endpointslices]
   verbs: [list, watch]
-# The manager creates its Lease, because Argo CD leaves Leases out of a sync. The ServiceAccount owns it.
+# The manager creates its Leases, because Argo CD leaves Leases out of a sync. The ServiceAccount owns them.
 - apiGroups: [""]
   resources: [serviceaccounts]
   resourceNames: [bulrush-manager]
   verbs: [get]
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
-  resourceNames: [bulrush-leader]
+  resourceNames: [bulrush-leader, bulrush-record]
   verbs: [get, create, update, patch]
+{{- if eq (include "bulrush.manager.storage" .) "node" }}
+# admission/anchor-scale.yaml confines the count.
+- apiGroups: [apps]
+  resources: [deployments/scale]
+  resourceNames: [bulrush-record-anchor]
+  verbs: [patch]
+{{- end }}
 {{- end }}
 {{- define "bulrush.manager.clusterRules" -}}
 {{ include "bulrush.reviewer.rules" . }}

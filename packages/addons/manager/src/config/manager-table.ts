@@ -38,6 +38,10 @@ export const MANAGER_TABLE = {
     type: bool(),
     doc: "Whether `StateDir` is lost with the pod. `bulrushctl status` then warns.",
   },
+  StateDirNode: {
+    type: text(),
+    doc: "The Node on which `StateDir` is a directory, if it is no volume. The manager then keeps the [record's anchor](../how-to/storage.md#the-record-on-a-node) on that Node, and reports a move.",
+  },
   DatabaseURL: { type: text(), critical: true, doc: "URL of a PostgreSQL database to use instead of SQLite." },
   StorageLimit: {
     type: refine(

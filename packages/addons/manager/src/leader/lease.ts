@@ -77,7 +77,11 @@ export async function whileElected(
  * Uses server-side apply, because RBAC can restrict its creations by name, unlike those of a POST. The request has no
  * spec, so it leaves the claim of a faster candidate in place.
  */
-async function createLease(transport: KubeTransport, reference: LeaseReference, signal: AbortSignal): Promise<void> {
+export async function createLease(
+  transport: KubeTransport,
+  reference: LeaseReference,
+  signal: AbortSignal,
+): Promise<void> {
   const { namespace, name } = reference;
   const accountPath = `/api/v1/namespaces/${namespace}/serviceaccounts/${OWNER}`;
   // Outside the chart, there may be no such account. The Lease works without an owner.

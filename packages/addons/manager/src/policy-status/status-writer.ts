@@ -239,7 +239,14 @@ export class StatusWriter {
     const namespaces = previous.unknownNamespaces.symmetricDifference(assessment.unknownNamespaces);
     const failures = new Set(previous.failures.keys()).symmetricDifference(assessment.failures);
     const paths = new Set(replicas.flatMap((replica) => replica?.changed ?? []));
-    const isAll = namespaces.has(ANY_NAMESPACE) || replicas.some((replica) => replica?.changed === null);
+    const hasNewlyPaused = previous.paused.length === 0 && assessment.paused.length > 0;
+    const hasScopeChanged = previous.hasExcludedPods !== assessment.hasExcludedPods;
+    if (hasScopeChanged) for (const entry of this.#entries.values()) entry.isSettled = false;
+    const isAll =
+      hasNewlyPaused ||
+      hasScopeChanged ||
+      namespaces.has(ANY_NAMESPACE) ||
+      replicas.some((replica) => replica?.changed === null);
     if (!isAll && namespaces.size + failures.size + paths.size === 0) return;
     for (const [name, entry] of this.#entries) {
       if (!isAll && !namespaces.has(entry.policy.namespace) && !failures.has(name) && !paths.has(entry.policy.path))
