@@ -45,19 +45,17 @@ metadata:
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
     app.kubernetes.io/version: "0.4.0"
-  annotations:
-    argocd.argoproj.io/sync-options: PruneLast=true
 rules:
   - apiGroups: [""]
     resources: [nodes]
     verbs: [get, patch]
-  - apiGroups: [""]
-    resources: [serviceaccounts]
-    resourceNames: [bulrush-typha]
-    verbs: [get]
   - apiGroups: [apps]
     resources: [daemonsets]
     resourceNames: [bulrush-agent]
+    verbs: [get]
+  - apiGroups: [""]
+    resources: [serviceaccounts]
+    resourceNames: [bulrush-typha]
     verbs: [get]
 ---
 # Source: bulrush/templates/admission/manager.yaml
@@ -148,6 +146,26 @@ subjects:
     name: bulrush-agent
     namespace: "kube-system"
 ---
+# Source: bulrush/templates/admission/free-nodes.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: bulrush-free-nodes
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.4.0"
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: bulrush-free-nodes
+subjects:
+  - kind: ServiceAccount
+    name: bulrush-typha
+    namespace: "kube-system"
+---
 # Source: bulrush/templates/admission/manager.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -187,6 +205,33 @@ subjects:
   - kind: ServiceAccount
     name: bulrush-agent
     namespace: "kube-system"
+---
+# Source: bulrush/templates/admission/anchor-scale.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: bulrush-anchor-scale
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.4.0"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [apps]
+        apiVersions: ["*"]
+        operations: [UPDATE]
+        resources: [deployments/scale]
+  matchConditions:
+    - name: manager
+      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:bulrush-manager$')
+  validations:
+    - expression: object.?spec.?replicas.orValue(0) <= 1
+      message: The manager may not scale the anchor of its record above one replica
+      reason: Forbidden
 ---
 # Source: bulrush/templates/admission/deadlines.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -1048,7 +1093,7 @@ spec:
         dyn(object).exists(field, !(field in ['metadata', 'status']) && dyn(object)[?field] != dyn(oldObject)[?field])
     - name: has-unknown-field
       expression: >-
-        (dyn(object).filter(k, !(k in ['apiVersion','kind','metadata','spec','status'])) != [] || has(dyn(object).spec) && (dyn(object).spec.filter(k, !(k in ['logFilePath','logSeverityFile','logSeverityScreen','debugDisableLogDropping','healthEnabled','healthHost','healthPort','prometheusMetricsEnabled','prometheusMetricsPort','prometheusGoMetricsEnabled','prometheusProcessMetricsEnabled','prometheusMetricsHost','prometheusMetricsCertFile','prometheusMetricsKeyFile','prometheusMetricsCAFile','prometheusMetricsClientAuth','reportingInterval','reportingTTL','endpointReportingEnabled','endpointReportingDelay','openstackRegion','healthTimeoutOverrides','dataplaneWatchdogTimeout','flowLogsFlushInterval','prometheusWireGuardMetricsEnabled','interfacePrefix','interfaceExclude','terminateDeniedConnections','ipv6Support','ipForwarding','nftablesMarkMask','nftablesFilterAllowAction','nftablesMangleAllowAction','nftablesFilterDenyAction','defaultEndpointToHostAction','chainInsertMode','disableConntrackInvalidCheck','workloadSourceSpoofing','allowVXLANPacketsFromWorkloads','allowIPIPPacketsFromWorkloads','vxlanPort','vxlanVNI','externalNodesList','failsafeInboundHostPorts','failsafeOutboundHostPorts','wireguardListeningPort','wireguardListeningPortV6','wireguardRoutingRulePriority','routeSyncDisabled','removeExternalRoutes','vxlanMTU','vxlanMTUV6','featureDetectOverride','ipipMTU','wireguardMTU','wireguardMTUV6','mtuIfacePattern','endpointStatusPathPrefix','wireguardInterfaceName','wireguardInterfaceNameV6','wireguardThreadingEnabled','wireguardKeepAlive','routeTableRange','routeTableRanges','natPortRange','natOutgoingAddress','natOutgoingExclusions','iptablesNATOutgoingInterfaceFilter','serviceLoopPrevention','logPrefix','logActionRateLimit','logActionRateLimitBurst','flowLogsLocalReporter','deviceRouteProtocol','deviceRouteSourceAddress','deviceRouteSourceAddressIPv6','ipv4NormalRoutePriority','ipv6NormalRoutePriority','nftablesRefreshInterval','ipsetsRefreshInterval','routeRefreshInterval','interfaceRefreshInterval','routeSource','programClusterRoutes','ipipEnabled','vxlanEnabled','wireguardEnabled','wireguardEnabledV6','iptablesMarkMask','iptablesFilterAllowAction','iptablesMangleAllowAction','iptablesFilterDenyAction','iptablesRefreshInterval','awsSrcDstCheck','bpfAttachType','bpfCTLBLogFilter','bpfConnectTimeLoadBalancing','bpfConnectTimeLoadBalancingEnabled','bpfConntrackMode','bpfConntrackLogLevel','bpfConntrackTimeouts','bpfDSROptoutCIDRs','bpfDataIfacePattern','bpfDisableGROForIfaces','bpfDisableUnprivileged','bpfEnabled','bpfEnforceRPF','bpfExcludeCIDRsFromNAT','bpfExportBufferSizeMB','bpfExtToServiceConnmark','bpfExternalServiceMode','bpfForceTrackPacketsFromIfaces','bpfHostConntrackBypass','bpfHostNetworkedNATWithoutCTLB','bpfIPFragTimeout','bpfIPFragmentReassemblyEnabled','bpfJITHardening','bpfKubeProxyEndpointSlicesEnabled','bpfKubeProxyHealthzPort','bpfKubeProxyIptablesCleanupEnabled','bpfKubeProxyMinSyncPeriod','bpfL3IfacePattern','bpfLogFilters','bpfLogLevel','bpfMaglevMaxEndpointsPerService','bpfMaglevMaxServices','bpfMapSizeConntrack','bpfMapSizeConntrackCleanupQueue','bpfMapSizeConntrackScaling','bpfMapSizeIPSets','bpfMapSizeIfState','bpfMapSizeNATAffinity','bpfMapSizeNATBackend','bpfMapSizeNATFrontend','bpfMapSizePerCpuConntrack','bpfMapSizeRoute','bpfOverlayHostSourceIP','bpfPSNATPorts','bpfPolicyDebugEnabled','bpfProfiling','bpfRedirectToPeer','cgroupV2Path','genericXDPEnabled','sidecarAccelerationEnabled','xdpEnabled','xdpRefreshInterval','iptablesBackend','iptablesLockFilePath','iptablesLockProbeInterval','iptablesLockTimeout','iptablesPostWriteCheckInterval','maxIpsetSize','nftablesMode','netlinkTimeout','floatingIPs','wireguardHostEncryptionEnabled','metadataAddr','metadataPort','nftablesFlowTableDataIfacePattern','nftablesFlowTableOffload','dataplaneDriver','useInternalDataplaneDriver','debugHost','debugMemoryProfilePath','debugPort','debugSimulateCalcGraphHangAfter','debugSimulateDataplaneApplyDelay','debugSimulateDataplaneHangAfter','goGCThreshold','goMaxProcs','goMemoryLimitMB','ipv4ElevatedRoutePriority','ipv6ElevatedRoutePriority','liveMigrationRouteConvergenceTime','istioAmbientMode','istioDSCPMark','localSubnetL2Reachability','localSubnetL2ReachabilityRefreshInterval','featureGates','flowLogsCollectorDebugTrace','flowLogsGoldmaneServer','flowLogsPolicyEvaluationMode','kubeNodePortRanges','logDebugFilenameRegex','logSeveritySys','policySyncPathPrefix','requireMTUFile','usageReportingEnabled','usageReportingInitialDelay','usageReportingInterval','windowsManageFirewallRules','nodeSelector'])) != [] || has(dyn(object).spec.healthTimeoutOverrides) && dyn(object).spec.healthTimeoutOverrides.filter(i0, !(i0 in ['']) && (i0.filter(k, !(k in ['name','timeout'])) != []) && type(i0) == map) != [] && type(dyn(object).spec.healthTimeoutOverrides) == list || has(dyn(object).spec.failsafeInboundHostPorts) && dyn(object).spec.failsafeInboundHostPorts.filter(i0, !(i0 in ['']) && (i0.filter(k, !(k in ['protocol','port','net'])) != []) && type(i0) == map) != [] && type(dyn(object).spec.failsafeInboundHostPorts) == list || has(dyn(object).spec.failsafeOutboundHostPorts) && dyn(object).spec.failsafeOutboundHostPorts.filter(i0, !(i0 in ['']) && (i0.filter(k, !(k in ['protocol','port','net'])) != []) && type(i0) == map) != [] && type(dyn(object).spec.failsafeOutboundHostPorts) == list || has(dyn(object).spec.routeTableRange) && (dyn(object).spec.routeTableRange.filter(k, !(k in ['min','max'])) != []) && type(dyn(object).spec.routeTableRange) == map || has(dyn(object).spec.routeTableRanges) && dyn(object).spec.routeTableRanges.filter(i0, !(i0 in ['']) && (i0.filter(k, !(k in ['min','max'])) != []) && type(i0) == map) != [] && type(dyn(object).spec.routeTableRanges) == list || has(dyn(object).spec.bpfConntrackTimeouts) && (dyn(object).spec.bpfConntrackTimeouts.filter(k, !(k in ['creationGracePeriod','tcpSynSent','tcpEstablished','tcpFinsSeen','tcpResetSeen','udpTimeout','genericTimeout','icmpTimeout'])) != []) && type(dyn(object).spec.bpfConntrackTimeouts) == map) && type(dyn(object).spec) == map) && type(dyn(object)) == map
+        (dyn(object).filter(k, !(k in ['apiVersion','kind','metadata','spec','status'])) != [] || has(dyn(object).spec) && (dyn(object).spec.filter(k, !(k in ['logFilePath','logSeverityFile','logSeverityScreen','debugDisableLogDropping','healthEnabled','healthHost','healthPort','prometheusMetricsEnabled','prometheusMetricsPort','prometheusGoMetricsEnabled','prometheusProcessMetricsEnabled','prometheusMetricsHost','prometheusMetricsCertFile','prometheusMetricsKeyFile','prometheusMetricsCAFile','prometheusMetricsClientAuth','reportingInterval','reportingTTL','endpointReportingEnabled','endpointReportingDelay','openstackRegion','healthTimeoutOverrides','dataplaneWatchdogTimeout','flowLogsFlushInterval','prometheusWireGuardMetricsEnabled','interfacePrefix','interfaceExclude','enforcementPaused','terminateDeniedConnections','ipv6Support','ipForwarding','nftablesMarkMask','nftablesFilterAllowAction','nftablesMangleAllowAction','nftablesFilterDenyAction','defaultEndpointToHostAction','chainInsertMode','disableConntrackInvalidCheck','workloadSourceSpoofing','allowVXLANPacketsFromWorkloads','allowIPIPPacketsFromWorkloads','vxlanPort','vxlanVNI','externalNodesList','failsafeInboundHostPorts','failsafeOutboundHostPorts','wireguardListeningPort','wireguardListeningPortV6','wireguardRoutingRulePriority','routeSyncDisabled','removeExternalRoutes','vxlanMTU','vxlanMTUV6','featureDetectOverride','ipipMTU','wireguardMTU','wireguardMTUV6','mtuIfacePattern','endpointStatusPathPrefix','wireguardInterfaceName','wireguardInterfaceNameV6','wireguardThreadingEnabled','wireguardKeepAlive','routeTableRange','routeTableRanges','natPortRange','natOutgoingAddress','natOutgoingExclusions','iptablesNATOutgoingInterfaceFilter','serviceLoopPrevention','logPrefix','logActionRateLimit','logActionRateLimitBurst','flowLogsLocalReporter','deviceRouteProtocol','deviceRouteSourceAddress','deviceRouteSourceAddressIPv6','ipv4NormalRoutePriority','ipv6NormalRoutePriority','nftablesRefreshInterval','ipsetsRefreshInterval','routeRefreshInterval','interfaceRefreshInterval','routeSource','programClusterRoutes','ipipEnabled','vxlanEnabled','wireguardEnabled','wireguardEnabledV6','iptablesMarkMask','iptablesFilterAllowAction','iptablesMangleAllowAction','iptablesFilterDenyAction','iptablesRefreshInterval','awsSrcDstCheck','bpfAttachType','bpfCTLBLogFilter','bpfConnectTimeLoadBalancing','bpfConnectTimeLoadBalancingEnabled','bpfConntrackMode','bpfConntrackLogLevel','bpfConntrackTimeouts','bpfDSROptoutCIDRs','bpfDataIfacePattern','bpfDisableGROForIfaces','bpfDisableUnprivileged','bpfEnabled','bpfEnforceRPF','bpfExcludeCIDRsFromNAT','bpfExportBufferSizeMB','bpfExtToServiceConnmark','bpfExternalServiceMode','bpfForceTrackPacketsFromIfaces','bpfHostConntrackBypass','bpfHostNetworkedNATWithoutCTLB','bpfIPFragTimeout','bpfIPFragmentReassemblyEnabled','bpfJITHardening','bpfKubeProxyEndpointSlicesEnabled','bpfKubeProxyHealthzPort','bpfKubeProxyIptablesCleanupEnabled','bpfKubeProxyMinSyncPeriod','bpfL3IfacePattern','bpfLogFilters','bpfLogLevel','bpfMaglevMaxEndpointsPerService','bpfMaglevMaxServices','bpfMapSizeConntrack','bpfMapSizeConntrackCleanupQueue','bpfMapSizeConntrackScaling','bpfMapSizeIPSets','bpfMapSizeIfState','bpfMapSizeNATAffinity','bpfMapSizeNATBackend','bpfMapSizeNATFrontend','bpfMapSizePerCpuConntrack','bpfMapSizeRoute','bpfOverlayHostSourceIP','bpfPSNATPorts','bpfPolicyDebugEnabled','bpfProfiling','bpfRedirectToPeer','cgroupV2Path','genericXDPEnabled','sidecarAccelerationEnabled','xdpEnabled','xdpRefreshInterval','iptablesBackend','iptablesLockFilePath','iptablesLockProbeInterval','iptablesLockTimeout','iptablesPostWriteCheckInterval','maxIpsetSize','nftablesMode','netlinkTimeout','floatingIPs','wireguardHostEncryptionEnabled','metadataAddr','metadataPort','nftablesFlowTableDataIfacePattern','nftablesFlowTableOffload','dataplaneDriver','useInternalDataplaneDriver','debugHost','debugMemoryProfilePath','debugPort','debugSimulateCalcGraphHangAfter','debugSimulateDataplaneApplyDelay','debugSimulateDataplaneHangAfter','goGCThreshold','goMaxProcs','goMemoryLimitMB','ipv4ElevatedRoutePriority','ipv6ElevatedRoutePriority','liveMigrationRouteConvergenceTime','istioAmbientMode','istioDSCPMark','localSubnetL2Reachability','localSubnetL2ReachabilityRefreshInterval','featureGates','flowLogsCollectorDebugTrace','flowLogsGoldmaneServer','flowLogsPolicyEvaluationMode','kubeNodePortRanges','logDebugFilenameRegex','logSeveritySys','policySyncPathPrefix','requireMTUFile','usageReportingEnabled','usageReportingInitialDelay','usageReportingInterval','windowsManageFirewallRules','nodeSelector'])) != [] || has(dyn(object).spec.healthTimeoutOverrides) && dyn(object).spec.healthTimeoutOverrides.filter(i0, !(i0 in ['']) && (i0.filter(k, !(k in ['name','timeout'])) != []) && type(i0) == map) != [] && type(dyn(object).spec.healthTimeoutOverrides) == list || has(dyn(object).spec.failsafeInboundHostPorts) && dyn(object).spec.failsafeInboundHostPorts.filter(i0, !(i0 in ['']) && (i0.filter(k, !(k in ['protocol','port','net'])) != []) && type(i0) == map) != [] && type(dyn(object).spec.failsafeInboundHostPorts) == list || has(dyn(object).spec.failsafeOutboundHostPorts) && dyn(object).spec.failsafeOutboundHostPorts.filter(i0, !(i0 in ['']) && (i0.filter(k, !(k in ['protocol','port','net'])) != []) && type(i0) == map) != [] && type(dyn(object).spec.failsafeOutboundHostPorts) == list || has(dyn(object).spec.routeTableRange) && (dyn(object).spec.routeTableRange.filter(k, !(k in ['min','max'])) != []) && type(dyn(object).spec.routeTableRange) == map || has(dyn(object).spec.routeTableRanges) && dyn(object).spec.routeTableRanges.filter(i0, !(i0 in ['']) && (i0.filter(k, !(k in ['min','max'])) != []) && type(i0) == map) != [] && type(dyn(object).spec.routeTableRanges) == list || has(dyn(object).spec.bpfConntrackTimeouts) && (dyn(object).spec.bpfConntrackTimeouts.filter(k, !(k in ['creationGracePeriod','tcpSynSent','tcpEstablished','tcpFinsSeen','tcpResetSeen','udpTimeout','genericTimeout','icmpTimeout'])) != []) && type(dyn(object).spec.bpfConntrackTimeouts) == map) && type(dyn(object).spec) == map) && type(dyn(object)) == map
   variables:
     - name: root_spec_healthTimeoutOverrides_invalid
       expression: >-
@@ -1094,7 +1139,7 @@ spec:
         type(dyn(object).spec.bpfConntrackTimeouts) == map ? dyn(object).spec.bpfConntrackTimeouts.filter(k, !(k in ['creationGracePeriod','tcpSynSent','tcpEstablished','tcpFinsSeen','tcpResetSeen','udpTimeout','genericTimeout','icmpTimeout'])).map(k, '.' + string(k) + ': unknown field; expected one of creationGracePeriod, tcpSynSent, tcpEstablished, tcpFinsSeen, tcpResetSeen, udpTimeout, genericTimeout, icmpTimeout')[?0].orValue('') : ''
     - name: root_spec
       expression: >-
-        type(dyn(object).spec) == map ? dyn(object).spec.filter(k, !(k in ['logFilePath','logSeverityFile','logSeverityScreen','debugDisableLogDropping','healthEnabled','healthHost','healthPort','prometheusMetricsEnabled','prometheusMetricsPort','prometheusGoMetricsEnabled','prometheusProcessMetricsEnabled','prometheusMetricsHost','prometheusMetricsCertFile','prometheusMetricsKeyFile','prometheusMetricsCAFile','prometheusMetricsClientAuth','reportingInterval','reportingTTL','endpointReportingEnabled','endpointReportingDelay','openstackRegion','healthTimeoutOverrides','dataplaneWatchdogTimeout','flowLogsFlushInterval','prometheusWireGuardMetricsEnabled','interfacePrefix','interfaceExclude','terminateDeniedConnections','ipv6Support','ipForwarding','nftablesMarkMask','nftablesFilterAllowAction','nftablesMangleAllowAction','nftablesFilterDenyAction','defaultEndpointToHostAction','chainInsertMode','disableConntrackInvalidCheck','workloadSourceSpoofing','allowVXLANPacketsFromWorkloads','allowIPIPPacketsFromWorkloads','vxlanPort','vxlanVNI','externalNodesList','failsafeInboundHostPorts','failsafeOutboundHostPorts','wireguardListeningPort','wireguardListeningPortV6','wireguardRoutingRulePriority','routeSyncDisabled','removeExternalRoutes','vxlanMTU','vxlanMTUV6','featureDetectOverride','ipipMTU','wireguardMTU','wireguardMTUV6','mtuIfacePattern','endpointStatusPathPrefix','wireguardInterfaceName','wireguardInterfaceNameV6','wireguardThreadingEnabled','wireguardKeepAlive','routeTableRange','routeTableRanges','natPortRange','natOutgoingAddress','natOutgoingExclusions','iptablesNATOutgoingInterfaceFilter','serviceLoopPrevention','logPrefix','logActionRateLimit','logActionRateLimitBurst','flowLogsLocalReporter','deviceRouteProtocol','deviceRouteSourceAddress','deviceRouteSourceAddressIPv6','ipv4NormalRoutePriority','ipv6NormalRoutePriority','nftablesRefreshInterval','ipsetsRefreshInterval','routeRefreshInterval','interfaceRefreshInterval','routeSource','programClusterRoutes','ipipEnabled','vxlanEnabled','wireguardEnabled','wireguardEnabledV6','iptablesMarkMask','iptablesFilterAllowAction','iptablesMangleAllowAction','iptablesFilterDenyAction','iptablesRefreshInterval','awsSrcDstCheck','bpfAttachType','bpfCTLBLogFilter','bpfConnectTimeLoadBalancing','bpfConnectTimeLoadBalancingEnabled','bpfConntrackMode','bpfConntrackLogLevel','bpfConntrackTimeouts','bpfDSROptoutCIDRs','bpfDataIfacePattern','bpfDisableGROForIfaces','bpfDisableUnprivileged','bpfEnabled','bpfEnforceRPF','bpfExcludeCIDRsFromNAT','bpfExportBufferSizeMB','bpfExtToServiceConnmark','bpfExternalServiceMode','bpfForceTrackPacketsFromIfaces','bpfHostConntrackBypass','bpfHostNetworkedNATWithoutCTLB','bpfIPFragTimeout','bpfIPFragmentReassemblyEnabled','bpfJITHardening','bpfKubeProxyEndpointSlicesEnabled','bpfKubeProxyHealthzPort','bpfKubeProxyIptablesCleanupEnabled','bpfKubeProxyMinSyncPeriod','bpfL3IfacePattern','bpfLogFilters','bpfLogLevel','bpfMaglevMaxEndpointsPerService','bpfMaglevMaxServices','bpfMapSizeConntrack','bpfMapSizeConntrackCleanupQueue','bpfMapSizeConntrackScaling','bpfMapSizeIPSets','bpfMapSizeIfState','bpfMapSizeNATAffinity','bpfMapSizeNATBackend','bpfMapSizeNATFrontend','bpfMapSizePerCpuConntrack','bpfMapSizeRoute','bpfOverlayHostSourceIP','bpfPSNATPorts','bpfPolicyDebugEnabled','bpfProfiling','bpfRedirectToPeer','cgroupV2Path','genericXDPEnabled','sidecarAccelerationEnabled','xdpEnabled','xdpRefreshInterval','iptablesBackend','iptablesLockFilePath','iptablesLockProbeInterval','iptablesLockTimeout','iptablesPostWriteCheckInterval','maxIpsetSize','nftablesMode','netlinkTimeout','floatingIPs','wireguardHostEncryptionEnabled','metadataAddr','metadataPort','nftablesFlowTableDataIfacePattern','nftablesFlowTableOffload','dataplaneDriver','useInternalDataplaneDriver','debugHost','debugMemoryProfilePath','debugPort','debugSimulateCalcGraphHangAfter','debugSimulateDataplaneApplyDelay','debugSimulateDataplaneHangAfter','goGCThreshold','goMaxProcs','goMemoryLimitMB','ipv4ElevatedRoutePriority','ipv6ElevatedRoutePriority','liveMigrationRouteConvergenceTime','istioAmbientMode','istioDSCPMark','localSubnetL2Reachability','localSubnetL2ReachabilityRefreshInterval','featureGates','flowLogsCollectorDebugTrace','flowLogsGoldmaneServer','flowLogsPolicyEvaluationMode','kubeNodePortRanges','logDebugFilenameRegex','logSeveritySys','policySyncPathPrefix','requireMTUFile','usageReportingEnabled','usageReportingInitialDelay','usageReportingInterval','windowsManageFirewallRules','nodeSelector'])).map(k, '.' + string(k) + ': unknown field; kubectl explain lists the valid fields')[?0].orValue(has(dyn(object).spec.healthTimeoutOverrides) && variables.root_spec_healthTimeoutOverrides != '' ? '.healthTimeoutOverrides' + variables.root_spec_healthTimeoutOverrides : has(dyn(object).spec.failsafeInboundHostPorts) && variables.root_spec_failsafeInboundHostPorts != '' ? '.failsafeInboundHostPorts' + variables.root_spec_failsafeInboundHostPorts : has(dyn(object).spec.failsafeOutboundHostPorts) && variables.root_spec_failsafeOutboundHostPorts != '' ? '.failsafeOutboundHostPorts' + variables.root_spec_failsafeOutboundHostPorts : has(dyn(object).spec.routeTableRange) && variables.root_spec_routeTableRange != '' ? '.routeTableRange' + variables.root_spec_routeTableRange : has(dyn(object).spec.routeTableRanges) && variables.root_spec_routeTableRanges != '' ? '.routeTableRanges' + variables.root_spec_routeTableRanges : has(dyn(object).spec.bpfConntrackTimeouts) && variables.root_spec_bpfConntrackTimeouts != '' ? '.bpfConntrackTimeouts' + variables.root_spec_bpfConntrackTimeouts : '') : ''
+        type(dyn(object).spec) == map ? dyn(object).spec.filter(k, !(k in ['logFilePath','logSeverityFile','logSeverityScreen','debugDisableLogDropping','healthEnabled','healthHost','healthPort','prometheusMetricsEnabled','prometheusMetricsPort','prometheusGoMetricsEnabled','prometheusProcessMetricsEnabled','prometheusMetricsHost','prometheusMetricsCertFile','prometheusMetricsKeyFile','prometheusMetricsCAFile','prometheusMetricsClientAuth','reportingInterval','reportingTTL','endpointReportingEnabled','endpointReportingDelay','openstackRegion','healthTimeoutOverrides','dataplaneWatchdogTimeout','flowLogsFlushInterval','prometheusWireGuardMetricsEnabled','interfacePrefix','interfaceExclude','enforcementPaused','terminateDeniedConnections','ipv6Support','ipForwarding','nftablesMarkMask','nftablesFilterAllowAction','nftablesMangleAllowAction','nftablesFilterDenyAction','defaultEndpointToHostAction','chainInsertMode','disableConntrackInvalidCheck','workloadSourceSpoofing','allowVXLANPacketsFromWorkloads','allowIPIPPacketsFromWorkloads','vxlanPort','vxlanVNI','externalNodesList','failsafeInboundHostPorts','failsafeOutboundHostPorts','wireguardListeningPort','wireguardListeningPortV6','wireguardRoutingRulePriority','routeSyncDisabled','removeExternalRoutes','vxlanMTU','vxlanMTUV6','featureDetectOverride','ipipMTU','wireguardMTU','wireguardMTUV6','mtuIfacePattern','endpointStatusPathPrefix','wireguardInterfaceName','wireguardInterfaceNameV6','wireguardThreadingEnabled','wireguardKeepAlive','routeTableRange','routeTableRanges','natPortRange','natOutgoingAddress','natOutgoingExclusions','iptablesNATOutgoingInterfaceFilter','serviceLoopPrevention','logPrefix','logActionRateLimit','logActionRateLimitBurst','flowLogsLocalReporter','deviceRouteProtocol','deviceRouteSourceAddress','deviceRouteSourceAddressIPv6','ipv4NormalRoutePriority','ipv6NormalRoutePriority','nftablesRefreshInterval','ipsetsRefreshInterval','routeRefreshInterval','interfaceRefreshInterval','routeSource','programClusterRoutes','ipipEnabled','vxlanEnabled','wireguardEnabled','wireguardEnabledV6','iptablesMarkMask','iptablesFilterAllowAction','iptablesMangleAllowAction','iptablesFilterDenyAction','iptablesRefreshInterval','awsSrcDstCheck','bpfAttachType','bpfCTLBLogFilter','bpfConnectTimeLoadBalancing','bpfConnectTimeLoadBalancingEnabled','bpfConntrackMode','bpfConntrackLogLevel','bpfConntrackTimeouts','bpfDSROptoutCIDRs','bpfDataIfacePattern','bpfDisableGROForIfaces','bpfDisableUnprivileged','bpfEnabled','bpfEnforceRPF','bpfExcludeCIDRsFromNAT','bpfExportBufferSizeMB','bpfExtToServiceConnmark','bpfExternalServiceMode','bpfForceTrackPacketsFromIfaces','bpfHostConntrackBypass','bpfHostNetworkedNATWithoutCTLB','bpfIPFragTimeout','bpfIPFragmentReassemblyEnabled','bpfJITHardening','bpfKubeProxyEndpointSlicesEnabled','bpfKubeProxyHealthzPort','bpfKubeProxyIptablesCleanupEnabled','bpfKubeProxyMinSyncPeriod','bpfL3IfacePattern','bpfLogFilters','bpfLogLevel','bpfMaglevMaxEndpointsPerService','bpfMaglevMaxServices','bpfMapSizeConntrack','bpfMapSizeConntrackCleanupQueue','bpfMapSizeConntrackScaling','bpfMapSizeIPSets','bpfMapSizeIfState','bpfMapSizeNATAffinity','bpfMapSizeNATBackend','bpfMapSizeNATFrontend','bpfMapSizePerCpuConntrack','bpfMapSizeRoute','bpfOverlayHostSourceIP','bpfPSNATPorts','bpfPolicyDebugEnabled','bpfProfiling','bpfRedirectToPeer','cgroupV2Path','genericXDPEnabled','sidecarAccelerationEnabled','xdpEnabled','xdpRefreshInterval','iptablesBackend','iptablesLockFilePath','iptablesLockProbeInterval','iptablesLockTimeout','iptablesPostWriteCheckInterval','maxIpsetSize','nftablesMode','netlinkTimeout','floatingIPs','wireguardHostEncryptionEnabled','metadataAddr','metadataPort','nftablesFlowTableDataIfacePattern','nftablesFlowTableOffload','dataplaneDriver','useInternalDataplaneDriver','debugHost','debugMemoryProfilePath','debugPort','debugSimulateCalcGraphHangAfter','debugSimulateDataplaneApplyDelay','debugSimulateDataplaneHangAfter','goGCThreshold','goMaxProcs','goMemoryLimitMB','ipv4ElevatedRoutePriority','ipv6ElevatedRoutePriority','liveMigrationRouteConvergenceTime','istioAmbientMode','istioDSCPMark','localSubnetL2Reachability','localSubnetL2ReachabilityRefreshInterval','featureGates','flowLogsCollectorDebugTrace','flowLogsGoldmaneServer','flowLogsPolicyEvaluationMode','kubeNodePortRanges','logDebugFilenameRegex','logSeveritySys','policySyncPathPrefix','requireMTUFile','usageReportingEnabled','usageReportingInitialDelay','usageReportingInterval','windowsManageFirewallRules','nodeSelector'])).map(k, '.' + string(k) + ': unknown field; kubectl explain lists the valid fields')[?0].orValue(has(dyn(object).spec.healthTimeoutOverrides) && variables.root_spec_healthTimeoutOverrides != '' ? '.healthTimeoutOverrides' + variables.root_spec_healthTimeoutOverrides : has(dyn(object).spec.failsafeInboundHostPorts) && variables.root_spec_failsafeInboundHostPorts != '' ? '.failsafeInboundHostPorts' + variables.root_spec_failsafeInboundHostPorts : has(dyn(object).spec.failsafeOutboundHostPorts) && variables.root_spec_failsafeOutboundHostPorts != '' ? '.failsafeOutboundHostPorts' + variables.root_spec_failsafeOutboundHostPorts : has(dyn(object).spec.routeTableRange) && variables.root_spec_routeTableRange != '' ? '.routeTableRange' + variables.root_spec_routeTableRange : has(dyn(object).spec.routeTableRanges) && variables.root_spec_routeTableRanges != '' ? '.routeTableRanges' + variables.root_spec_routeTableRanges : has(dyn(object).spec.bpfConntrackTimeouts) && variables.root_spec_bpfConntrackTimeouts != '' ? '.bpfConntrackTimeouts' + variables.root_spec_bpfConntrackTimeouts : '') : ''
     - name: root
       expression: >-
         type(dyn(object)) == map ? dyn(object).filter(k, !(k in ['apiVersion','kind','metadata','spec','status'])).map(k, '.' + string(k) + ': unknown field; expected one of apiVersion, kind, metadata, spec, status')[?0].orValue(has(dyn(object).spec) && variables.root_spec != '' ? '.spec' + variables.root_spec : '') : ''
@@ -2299,8 +2344,6 @@ metadata:
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
     app.kubernetes.io/version: "0.4.0"
-  annotations:
-    argocd.argoproj.io/sync-options: PruneLast=true
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -2650,7 +2693,6 @@ spec:
         oldObject.status.?conditions.orValue([]).filter(condition, condition.type != 'NetworkUnavailable')
       message: An agent may change only the condition NetworkUnavailable in the status of its Node
       reason: Forbidden
-    # Applies even without startupTaint.enabled, because an upgrade that enables it grants the permission first.
     - expression: >-
         [dyn(oldObject.spec), dyn(object.spec)].all(fields, fields.all(field,
         field in ['taints'] ||
@@ -2881,6 +2923,21 @@ spec:
     - expression: variables.replicas >= 1 && (variables.replicas <= 200 || variables.replicas < oldObject.?spec.?replicas.orValue(0))
       message: Typha may not scale itself to zero or above 200 replicas
       reason: Forbidden
+---
+# Source: bulrush/templates/admission/anchor-scale.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: bulrush-anchor-scale
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.4.0"
+spec:
+  policyName: bulrush-anchor-scale
+  validationActions: [Deny]
 ---
 # Source: bulrush/templates/admission/deadlines.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -3283,8 +3340,6 @@ metadata:
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: bulrush-admission
     app.kubernetes.io/version: "0.4.0"
-  annotations:
-    argocd.argoproj.io/sync-options: PruneLast=true
 spec:
   policyName: bulrush-free-nodes
   validationActions: [Deny]

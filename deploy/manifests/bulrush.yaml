@@ -666,6 +666,8 @@ spec:
               value: /host/etc/cni/net.d
             - name: FELIX_CNIRESULTDIR
               value: /host/var/lib/cni/results
+            - name: FELIX_FLOWRECORDDIR
+              value: /flow-record
             - name: FELIX_CNIBINDIR
               value: /host/opt/cni/bin
             - name: FELIX_CNIGATEENABLED
@@ -722,7 +724,9 @@ spec:
             - {name: proc-sys-net, mountPath: /host/proc/sys/net}
             - {name: cni-conf, mountPath: "/host/etc/cni/net.d"}
             - {name: cni-results, mountPath: /host/var/lib/cni/results, readOnly: true}
+            - {name: cri-dockerd-results, mountPath: /host/var/lib/cni/cache, readOnly: true}
             - {name: cni-bin, mountPath: "/host/opt"}
+            - {name: flow-record, mountPath: /flow-record}
             - {name: tmp, mountPath: /tmp}
       volumes:
         - name: tls
@@ -762,8 +766,12 @@ spec:
           hostPath: {path: "/etc/cni/net.d", type: DirectoryOrCreate}
         - name: cni-results
           hostPath: {path: "/var/lib/cni/results", type: DirectoryOrCreate}
+        - name: cri-dockerd-results
+          hostPath: {path: /var/lib/cni/cache, type: DirectoryOrCreate}
         - name: cni-bin
           hostPath: {path: "/opt", type: DirectoryOrCreate}
+        - name: flow-record
+          hostPath: {path: /var/lib/bulrush-flow-record, type: DirectoryOrCreate}
         - name: tmp
           emptyDir: {}
 ---
@@ -861,15 +869,20 @@ rules:
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [list, watch]
-  # The manager creates its Lease, because Argo CD leaves Leases out of a sync. The ServiceAccount owns it.
+  # The manager creates its Leases, because Argo CD leaves Leases out of a sync. The ServiceAccount owns them.
   - apiGroups: [""]
     resources: [serviceaccounts]
     resourceNames: [bulrush-manager]
     verbs: [get]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
-    resourceNames: [bulrush-leader]
+    resourceNames: [bulrush-leader, bulrush-record]
     verbs: [get, create, update, patch]
+  # admission/anchor-scale.yaml confines the count.
+  - apiGroups: [apps]
+    resources: [deployments/scale]
+    resourceNames: [bulrush-record-anchor]
+    verbs: [patch]
 ---
 # Source: bulrush/templates/manager/rbac.yaml
 # Lets a tenant's bulrushctl reach the manager, which authorizes each request itself. The chart binds it to nobody.
@@ -944,7 +957,7 @@ metadata:
     app.kubernetes.io/component: bulrush-record-anchor
     app.kubernetes.io/version: "0.4.0"
 spec:
-  replicas: 1
+  # The count is left at its default of 1, because the manager scales the anchor down and up to make it follow.
   revisionHistoryLimit: 2
   selector:
     matchLabels:
@@ -1207,6 +1220,10 @@ spec:
               value: /var/lib/bulrush-manager
             - name: MANAGER_STORAGELIMIT
               value: 10Gi
+            - name: MANAGER_STATEDIRNODE
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
             - name: MANAGER_POLICYSTATUS
               value: annotations
           ports:

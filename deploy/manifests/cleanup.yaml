@@ -136,6 +136,8 @@ data:
                   value: /host/etc/cni/net.d
                 - name: FELIX_CNIRESULTDIR
                   value: /host/var/lib/cni/results
+                - name: FELIX_FLOWRECORDDIR
+                  value: /flow-record
                 - name: FELIX_CNIBINDIR
                   value: /host/opt/cni/bin
                 - name: FELIX_CNIGATEENABLED
@@ -147,7 +149,9 @@ data:
                 - {name: proc-sys-net, mountPath: /host/proc/sys/net}
                 - {name: cni-conf, mountPath: "/host/etc/cni/net.d"}
                 - {name: cni-results, mountPath: /host/var/lib/cni/results, readOnly: true}
+                - {name: cri-dockerd-results, mountPath: /host/var/lib/cni/cache, readOnly: true}
                 - {name: cni-bin, mountPath: "/host/opt"}
+                - {name: flow-record, mountPath: /flow-record}
                 - {name: tmp, mountPath: /tmp}
             - name: delete-flow-record
               image: "bulrush-agent:0.4.0"
@@ -212,12 +216,14 @@ data:
               hostPath: {path: "/etc/cni/net.d", type: DirectoryOrCreate}
             - name: cni-results
               hostPath: {path: "/var/lib/cni/results", type: DirectoryOrCreate}
+            - name: cri-dockerd-results
+              hostPath: {path: /var/lib/cni/cache, type: DirectoryOrCreate}
             - name: cni-bin
               hostPath: {path: "/opt", type: DirectoryOrCreate}
-            - name: tmp
-              emptyDir: {}
             - name: flow-record
               hostPath: {path: /var/lib/bulrush-flow-record, type: DirectoryOrCreate}
+            - name: tmp
+              emptyDir: {}
 ---
 # Source: bulrush/templates/hooks/cleanup.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -233,7 +239,7 @@ metadata:
 rules:
   - apiGroups: [""]
     resources: [nodes]
-    verbs: [get]
+    verbs: [get, list]
   # Removes the status, which would say that the policies are still enforced.
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
@@ -289,6 +295,10 @@ rules:
     resources: [daemonsets]
     resourceNames: [bulrush-node-cleanup]
     verbs: [get, create, patch, delete]
+  - apiGroups: [apps]
+    resources: [daemonsets]
+    resourceNames: [bulrush-agent]
+    verbs: [get]
   - apiGroups: [batch]
     resources: [jobs]
     resourceNames: [bulrush-cleanup]

@@ -4,28 +4,6 @@
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: bulrush-free-nodes
-  labels:
-    k8s-app: bulrush-admission
-    app.kubernetes.io/name: bulrush
-    app.kubernetes.io/instance: "bulrush"
-    app.kubernetes.io/component: bulrush-admission
-    app.kubernetes.io/version: "0.4.0"
-  annotations:
-    argocd.argoproj.io/sync-options: PruneLast=true
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: bulrush-free-nodes
-subjects:
-  - kind: ServiceAccount
-    name: bulrush-typha
-    namespace: "kube-system"
----
-# Source: bulrush/templates/webhook.yaml
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
   name: bulrush-restore
   labels:
     k8s-app: bulrush-admission
@@ -54,7 +32,7 @@ metadata:
     app.kubernetes.io/component: calico-typha
     app.kubernetes.io/version: "0.4.0"
   annotations:
-    argocd.argoproj.io/sync-options: PruneLast=true
+    admissions.enforcer/disabled: "true"
 webhooks:
   # Nodes must be able to join while Typha is down, because Typha may need one of them.
   - name: startup-taint.bulrush.io
@@ -65,47 +43,11 @@ webhooks:
     clientConfig:
       service: {namespace: "kube-system", name: calico-typha, port: 5475, path: /taint/tokenplaceholder}
       caBundle: cGxhY2Vob2xkZXI=
-    matchConditions:
-      # These accept a DaemonSet's pod, but never run the agent.
-      - name: real-linux-node
-        expression: >-
-          object.metadata.?labels[?"kubernetes.io/os"].orValue('linux') == 'linux' &&
-          !(object.metadata.?labels[?"type"].orValue('') in ['virtual-kubelet', 'kwok']) &&
-          object.metadata.?labels[?"eks.amazonaws.com/compute-type"].orValue('') != 'fargate' &&
-          !object.spec.?taints.orValue([]).exists(taint, taint.key in ['virtual-kubelet.io/provider', 'kwok.x-k8s.io/node'] ||
-          taint.key == 'eks.amazonaws.com/compute-type' && taint.?value.orValue('') == 'fargate')
-      - name: selected-by-agent
-        expression: >-
-          (object.metadata.?labels[?"kubernetes.io/os"].hasValue() && object.metadata.?labels[?"kubernetes.io/os"].value() in ["linux"])
     rules:
       - apiGroups: [""]
         apiVersions: [v1]
         operations: [CREATE]
         resources: [nodes]
-  # An upgrade or a rollback that turns the taint off updates Typha's ServiceAccount before it takes away Typha's pods and
-  # rights. Typha frees the Nodes that it tainted before it admits that write.
-  - name: free-nodes.bulrush.io
-    admissionReviewVersions: [v1]
-    sideEffects: NoneOnDryRun
-    failurePolicy: Ignore
-    timeoutSeconds: 20
-    clientConfig:
-      service: {namespace: "kube-system", name: calico-typha, port: 5475, path: /taint/tokenplaceholder}
-      caBundle: cGxhY2Vob2xkZXI=
-    namespaceSelector:
-      matchLabels: {kubernetes.io/metadata.name: "kube-system"}
-    objectSelector:
-      matchLabels: {bulrush.io/startup-taint: enabled}
-    matchConditions:
-      - name: turns-the-taint-off
-        expression: >-
-          request.name == 'bulrush-typha' &&
-          (object == null || !object.metadata.?labels[?'bulrush.io/startup-taint'].hasValue())
-    rules:
-      - apiGroups: [""]
-        apiVersions: [v1]
-        operations: [UPDATE, DELETE]
-        resources: [serviceaccounts]
 ---
 # Source: bulrush/templates/webhook.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -118,6 +60,8 @@ metadata:
     app.kubernetes.io/instance: "bulrush"
     app.kubernetes.io/component: calico-typha
     app.kubernetes.io/version: "0.4.0"
+  annotations:
+    admissions.enforcer/disabled: "true"
 webhooks:
   - name: validate.bulrush.io
     admissionReviewVersions: [v1]

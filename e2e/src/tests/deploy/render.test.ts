@@ -163,7 +163,8 @@ for (const [variant, args] of Object.entries(VARIANTS)) {
         const isProbe = name === "bulrush-probe";
         assert.deepEqual([hostNetwork === true, dnsPolicy], [!isProbe, "Default"], name);
         const container = containerOf(objects, name);
-        const add = "FELIX_CNIBINDIR" in envOf(container) ? ["NET_ADMIN", "DAC_OVERRIDE"] : ["NET_ADMIN"];
+        const writesForeign = ["FELIX_CNIBINDIR", "FELIX_FLOWRECORDDIR"].some((key) => key in envOf(container));
+        const add = writesForeign ? ["NET_ADMIN", "DAC_OVERRIDE"] : ["NET_ADMIN"];
         assert.deepEqual(container.securityContext, {
           allowPrivilegeEscalation: false,
           readOnlyRootFilesystem: true,
@@ -190,10 +191,11 @@ for (const [variant, args] of Object.entries(VARIANTS)) {
       const pods = podsOf(objects);
       const expected = pods.get("bulrush-agent")?.volumes?.filter(({ name }) => name !== "tls" && name !== "token");
       const record = pods.get("bulrush-manager")?.volumes?.find(({ name }) => name === "state");
-      assert.deepEqual(pods.get("bulrush-node-cleanup")?.volumes, [
-        ...(expected ?? []),
-        { name: "flow-record", hostPath: record?.hostPath ?? assert.fail("The record is not on the node") },
-      ]);
+      assert.deepEqual(pods.get("bulrush-node-cleanup")?.volumes, expected);
+      assert.deepEqual(
+        expected?.find(({ name }) => name === "flow-record")?.hostPath,
+        record?.hostPath ?? assert.fail("The record is not on the node"),
+      );
     });
   });
 }
@@ -408,7 +410,7 @@ test("the hooks may write only Bulrush's CRDs and DaemonSet", async () => {
   const objects = await render();
   const namesFor = (kind: string, role: string, resource: string): unknown[] =>
     (find(objects, kind, role)["rules"] as V1PolicyRule[])
-      .filter(({ resources }) => resources?.includes(resource))
+      .filter(({ resources, verbs }) => resources?.includes(resource) && verbs.join() !== "get")
       .map(({ resourceNames }) => resourceNames?.toSorted());
   const crds = readdirSync(join(DEPLOY, "crds")).flatMap((group) =>
     readdirSync(join(DEPLOY, "crds", group)).map((file) => file.replace(/yaml$/, group)),
@@ -429,8 +431,10 @@ test("gates, taints, revokes and requires validation by default, and each value 
     const env = envOf(containerOf(objects, "bulrush-agent"));
     const { values } = loadConfig(FELIX_TABLE, { prefix: "FELIX_", env });
     const isRequired = JSON.stringify(objects).includes("require-validation.bulrush.io");
+    const addsTaint = objects.some(({ kind }) => kind === "MutatingWebhookConfiguration");
+    assert.equal(values.RemoveStartupTaint, true);
     assert.deepEqual(
-      [values.CNIGateEnabled, values.RemoveStartupTaint, values.TerminateDeniedConnections, isRequired],
+      [values.CNIGateEnabled, addsTaint, values.TerminateDeniedConnections, isRequired],
       names.map((name) => name !== off),
     );
     assert.equal(values.AlwaysFailClosed, false);
@@ -586,7 +590,9 @@ test("Typha may scale only its own Deployment, and only without typha.replicas",
     const rules = find(objects, "Role", "bulrush-typha")["rules"] as V1PolicyRule[];
     return [
       (find(objects, "Deployment", "calico-typha")["spec"] as { replicas?: number }).replicas,
-      envOf(containerOf(objects, "calico-typha"))["TYPHA_SCALEDEPLOYMENT"],
+      (find(objects, "ConfigMap", "bulrush-typha-limits").metadata as V1ObjectMeta).annotations?.[
+        "bulrush.io/replicas"
+      ],
       rules.filter(({ apiGroups }) => apiGroups?.includes("apps")),
     ];
   };
@@ -596,8 +602,14 @@ test("Typha may scale only its own Deployment, and only without typha.replicas",
     resourceNames: ["calico-typha"],
     verbs: ["get", "update"],
   };
-  assert.deepEqual(await scaling("nodeCount=600"), [undefined, "calico-typha", [rule]]);
-  assert.deepEqual(await scaling("typha.replicas=2"), [2, undefined, []]);
+  assert.deepEqual(await scaling("nodeCount=600"), [undefined, undefined, [rule]]);
+  assert.deepEqual(await scaling("typha.replicas=2"), [2, "fixed", []]);
+});
+
+test("a change of typha.replicas restarts no replica", async () => {
+  const typhaPod = async (replicas: string) =>
+    podsOf(await render([`--set=typha.replicas=${replicas}`])).get("calico-typha");
+  assert.deepEqual(await typhaPod("3"), await typhaPod("auto"));
 });
 
 const SIZED = ["calico-typha", "bulrush-agent", "bulrush-manager"];

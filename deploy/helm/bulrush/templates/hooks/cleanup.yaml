@@ -8,6 +8,10 @@ DaemonSet hooks and would leave one behind if interrupted.
   resources: [daemonsets]
   resourceNames: [bulrush-node-cleanup]
   verbs: [get, create, patch, delete]
+- apiGroups: [apps]
+  resources: [daemonsets]
+  resourceNames: [bulrush-agent]
+  verbs: [get]
 - apiGroups: [batch]
   resources: [jobs]
   resourceNames: [bulrush-cleanup]
@@ -24,7 +28,7 @@ DaemonSet hooks and would leave one behind if interrupted.
 {{- define "bulrush.cleanup.clusterRules" -}}
 - apiGroups: [""]
   resources: [nodes]
-  verbs: [get]
+  verbs: [get, list]
 # Removes the status, which would say that the policies are still enforced.
 - apiGroups: [networking.k8s.io]
   resources: [networkpolicies]
@@ -35,12 +39,12 @@ DaemonSet hooks and would leave one behind if interrupted.
 - apiGroups: [policy.networking.k8s.io]
   resources: [clusternetworkpolicies/status, adminnetworkpolicies/status, baselineadminnetworkpolicies/status]
   verbs: [patch]
-{{- if include "bulrush.startupTaint.isAdded" . }}
+{{- if .Values.admissionPolicies.enabled }}
 {{ include "bulrush.startupTaint.hookRules" . }}
 {{- end }}
 {{- end }}
 {{- if .Values.cleanupOnUninstall -}}
-{{- $freesNodes := include "bulrush.startupTaint.isAdded" . }}
+{{- $freesNodes := .Values.admissionPolicies.enabled }}
 {{- if $freesNodes -}}
 {{ include "bulrush.startupTaint.confinement" (dict "root" . "name" "bulrush-cleanup" "account" "bulrush-cleanup" "hook" "post-delete") }}
 ---
@@ -114,8 +118,6 @@ data:
               {{- include "bulrush.agent.container" . | nindent 14 }}
           volumes:
             {{- include "bulrush.agent.volumes" . | nindent 12 }}
-            - name: flow-record
-              {{- include "bulrush.manager.nodeVolume" . | nindent 14 }}
             {{- if include "bulrush.bgp" . }}
             - name: run
               hostPath: {path: /run/bulrush, type: DirectoryOrCreate}

@@ -26,6 +26,7 @@ import { freeNodes } from "./free-nodes.ts";
 import { connect, HOOK_FIELD_MANAGER, type Progress, requestIfFound, waitFor } from "./kubernetes.ts";
 import { CONTROL_POLICY, PROBE } from "./probe-policy.ts";
 import { removePolicyStatus } from "./remove-status.ts";
+import { findAgents, restrictToUncoveredNodes } from "./uncovered-nodes.ts";
 
 /** How long the command waits for the nodes to be cleaned, unless `--timeout` is set. */
 const DEFAULT_TIMEOUT_SECONDS = 180;
@@ -36,6 +37,7 @@ export const cleanupNodes: Command = {
   usage: ["cleanup-nodes -f FILE [--owner-job NAME] [--free-nodes] [--timeout DURATION]"],
   description: [
     "Creates the DaemonSet in FILE, whose pods become ready when their node is clean, waits for them, and deletes it. Does not wait for unreachable nodes. Names the nodes that were not cleaned and exits with 1 if there are any. Also removes the status from Kubernetes policies. `helm uninstall` runs this command.",
+    "While the DaemonSet bulrush-agent exists, the command skips the nodes that it covers, and changes nothing else.",
   ],
   options: [
     { name: "file", short: "f", value: "FILE", doc: "Manifest of the cleanup DaemonSet." },
@@ -63,17 +65,15 @@ async function run(args: Arguments, io: CommandIo): Promise<number> {
   const deleteDaemonSet = (): Promise<unknown> =>
     requestIfFound(`delete DaemonSet ${namespace}/${name}`, apps.deleteNamespacedDaemonSet({ namespace, name }));
 
-  // Cleaning the nodes matters more, so a failure here must not stop it.
-  if (args.has("free-nodes")) await freeNodes(io).catch((error: unknown) => reportWarnings([messageOf(error)], io));
+  // A tool that applies the rendered chart runs this hook together with the install.
+  const agents = await findAgents(kube, namespace);
+  if (agents === undefined) await finishUninstall(kube, namespace, timeoutMs, args, io);
+  else if ((await restrictToUncoveredNodes(kube, body, agents)) === 0) {
+    await io.out.write("Bulrush is installed, and its agents cover every selected node. Nothing was cleaned\n");
+    return 0;
+  }
   const job = args.get("owner-job");
   if (job !== undefined) metadata.ownerReferences = [await referenceToJob(kube, namespace, job)];
-  await deleteOtherHooks(kube, namespace).catch((error: unknown) => reportWarnings([messageOf(error)], io));
-  // The runtime cannot delete a probe pod once cleanup has removed the CNI plugins.
-  await waitFor(io, Math.min(timeoutMs, MAX_PROBE_EXIT_MS), async () => {
-    const listing = kube.makeApiClient(CoreV1Api).listNamespacedPod({ namespace, labelSelector: `k8s-app=${PROBE}` });
-    const pending = (await request("list the probe pods", listing)).items.map(podName);
-    return { summary: `${pending.length} probe pods of helm test remain`, pending };
-  });
   // Delete any cleanup DaemonSet left by an interrupted run, because its ready pods do not prove that the nodes are
   // still clean.
   await deleteDaemonSet();
@@ -84,7 +84,7 @@ async function run(args: Arguments, io: CommandIo): Promise<number> {
   try {
     const [uncleaned, statusFailures] = await Promise.all([
       waitFor(io, timeoutMs, () => observeCleanup(kube, namespace, name)),
-      removePolicyStatus(io),
+      agents === undefined ? removePolicyStatus(io) : [],
     ]);
     if (statusFailures.length > 0)
       await io.err.write(
@@ -100,6 +100,25 @@ async function run(args: Arguments, io: CommandIo): Promise<number> {
   } finally {
     await deleteDaemonSet();
   }
+}
+
+/** Removes the objects of the release that Helm does not. Cleaning the nodes matters more, so a failure only warns. */
+async function finishUninstall(
+  kube: TypedKubeClient,
+  namespace: string,
+  timeoutMs: number,
+  args: Arguments,
+  io: CommandIo,
+): Promise<void> {
+  const warn = (error: unknown): Promise<void> => reportWarnings([messageOf(error)], io);
+  if (args.has("free-nodes")) await freeNodes(io).catch(warn);
+  await deleteOtherHooks(kube, namespace).catch(warn);
+  // The runtime cannot delete a probe pod once cleanup has removed the CNI plugins.
+  await waitFor(io, Math.min(timeoutMs, MAX_PROBE_EXIT_MS), async () => {
+    const listing = kube.makeApiClient(CoreV1Api).listNamespacedPod({ namespace, labelSelector: `k8s-app=${PROBE}` });
+    const pending = (await request("list the probe pods", listing)).items.map(podName);
+    return { summary: `${pending.length} probe pods of helm test remain`, pending };
+  });
 }
 
 async function readManifest(file: string): Promise<V1DaemonSet> {
