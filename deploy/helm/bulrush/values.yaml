@@ -60,7 +60,7 @@ networking:
       limits:
         memory: 1Gi
 
-# While the cluster has a policy, start no pod on a rebooted node until the node enforces it. Off during a migration, and
+# While the cluster has a policy, start no pod until it would have its policy and a network. Off during a migration, and
 # always on with networking.enabled. See docs/reference/cni.md#cni-gate.
 cniGate:
   enabled: true

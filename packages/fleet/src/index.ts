@@ -1,6 +1,6 @@
 export { bgpReports } from "./health/assess-bgp.ts";
-export { isAgent, isEnforcingAgent } from "./health/agent-connections.ts";
-export { omittedProblems } from "./health/agent-problems.ts";
+export { isAgent, isEnforcingAgent, isPausedAgent } from "./health/agent-connections.ts";
+export { excludedProblem, omittedProblems, severityOfNotice } from "./health/agent-problems.ts";
 export { assessFleet } from "./health/assess-fleet.ts";
 export type { ClusterFacts, FleetFacts, HealthScope } from "./health/fleet-facts.ts";
 export { certificateProblems } from "./health/replica-problems.ts";

@@ -48,6 +48,7 @@ export const managerStatus = v.object({
   name: v.string(),
   version: v.string(),
   storage: v.picklist(["SQLite", "PostgreSQL"]),
+  node: v.exactOptional(doc(v.string(), "The Node that holds the flow record, if the record has no volume.")),
   hasTypha: doc(v.boolean(), "False if the manager reads the datastore itself, and so has no fleet views."),
   epoch: doc(v.string(), "Random per process."),
   sequence: doc(count, "Increases with each change of the cluster's state."),
@@ -142,9 +143,14 @@ export const fleet = v.object({
 });
 export type FleetView = Infer<typeof fleet>;
 
+const excludedNodes = v.optional(
+  doc(v.array(v.string()), "The Nodes that have pods but should run no agent. Absent if there are none."),
+);
+
 export const fleetClients = v.object({
   clients: v.array(v.object({ ...client.entries, typha: doc(v.string(), "The replica's name.") })),
   unreachable: doc(v.array(v.string()), "Replicas whose clients are missing from the list."),
+  excludedNodes,
 });
 export type FleetClientsView = Infer<typeof fleetClients>;
 
@@ -192,6 +198,7 @@ export const fleetState = v.object({
   discoveryError: v.optional(doc(v.string(), "Why the list of replicas may be incomplete.")),
   nodes: v.optional(doc(v.array(v.string()), "The nodes that should run an agent. Absent until they have been read.")),
   taintedNodes: v.optional(doc(v.array(v.string()), "The Nodes that have the startup taint. Absent if none has.")),
+  excludedNodes,
 });
 export type FleetState = Infer<typeof fleetState>;
 
@@ -221,5 +228,6 @@ export const rollout = v.object({
   ),
   agents: v.array(v.pick(client, ["hostname", "appliedSequence", "nodeReport"])),
   nodes: fleetState.entries.nodes,
+  excludedNodes,
 });
 export type Rollout = Infer<typeof rollout>;

@@ -80,6 +80,16 @@ groups:
           description: >-
             The startup taint keeps ordinary pods off the node. Check the agent's pod.
           runbook_url: docs/how-to/troubleshooting.md#agentnotstarted
+      - alert: NodesExcluded
+        expr: count(max by (node) (bulrush_typha_node_agent_problem{reason="excluded"} and on (job, instance) bulrush_typha_ready == 1))
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Network policy is not enforced for the pods on {{ $value }} node(s) that are excluded from the agents.
+          description: >-
+            Run "bulrushctl status" for the nodes. Run the agent there, or move the pods.
+          runbook_url: docs/how-to/troubleshooting.md#nodesexcluded
       - alert: AgentsUnknown
         expr: max(bulrush_typha_agents{state="unknown"} and on (job, instance) bulrush_typha_ready == 1) > 0
         for: 15m
@@ -237,8 +247,19 @@ groups:
           runbook_url: docs/how-to/troubleshooting.md#duplicatenodename
   - name: bulrush-agent
     rules:
+      - alert: EnforcementPaused
+        # The agents report it, because a pause is likeliest while Typha is down.
+        expr: count(bulrush_agent_pod_notices{kind="EnforcementPaused"} > 0)
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Network policy is not enforced on {{ $value }} paused node(s).
+          description: >-
+            Run "bulrushctl resume" once the incident is over.
+          runbook_url: docs/how-to/troubleshooting.md#pause-enforcement
       - alert: PodsUnprotected
-        # Only an agent in shadow mode, which enforces nothing, has bulrush_agent_shadow_denied_connections.
+        # Only an agent in shadow mode, which programs no rules, has bulrush_agent_shadow_denied_connections.
         expr: bulrush_agent_protection_problems{kind="UnprotectedPod"} > 0 unless on (job, instance) bulrush_agent_shadow_denied_connections
         for: 2m
         labels:

@@ -12,11 +12,11 @@ import { BIN, runCli, spawnCli, TESTDATA } from "./testing/run-cli.ts";
 const listedIn = (help: string): string[] => [...help.matchAll(/^ {2}([a-z][a-z-]+) /gm)].map(([, name = ""]) => name);
 const namesIn = (menu: string): string[] => COMMANDS.filter((entry) => entry.menu === menu).map(({ name }) => name);
 
-test("the executable lists at most 22 commands when run without arguments", async () => {
+test("the executable lists at most 24 commands when run without arguments", async () => {
   const { code, out } = await spawnCli([]);
   assert.equal(code, 0);
   assert.deepEqual(listedIn(out).sort(), [...namesIn("main"), "debug"].sort());
-  assert.ok(listedIn(out).length <= 22, out);
+  assert.ok(listedIn(out).length <= 24, out);
 });
 
 test("debug lists the inspection commands, which run only under it", async () => {

@@ -10,6 +10,10 @@ export function isEnforcingAgent(client: ClientView): boolean {
   return isAgent(client) && client.info !== SHADOW_AGENT_INFO;
 }
 
+export function isPausedAgent({ nodeReport }: Pick<ClientView, "nodeReport">): boolean {
+  return nodeReport?.notices?.listed.some(({ kind }) => kind === "EnforcementPaused") === true;
+}
+
 export function latestOfEach(groups: ReadonlyMap<string, ClientView[]>): ClientView[] {
   return Array.from(groups.values(), (connections) => connections.reduce(latestReport));
 }

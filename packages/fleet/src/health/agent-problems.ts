@@ -49,10 +49,10 @@ export function missingAgents(
 /**
  * During a migration, Calico protects the nodes that are not yet expected to run an agent.
  *
- * @problem AgentInShadowMode A node's agent enforces nothing. Remedy: Finish migrating the node.
+ * @problem AgentInShadowMode A node's agent programs no rules. Remedy: Finish migrating the node.
  */
 export function shadowAgent(node: string, isExpected: boolean): FleetProblem {
-  const message = `The agent on node ${node} is in shadow mode and enforces nothing`;
+  const message = `The agent on node ${node} is in shadow mode and programs no rules`;
   return (isExpected ? error : warning)("AgentInShadowMode", node, message, "Finish migrating the node");
 }
 
@@ -120,6 +120,15 @@ export function startingAgent({ hostname, appliedSequence, unappliedMs = 0 }: Cl
   return [error("AgentStarting", hostname, message, "Check again in a few seconds")];
 }
 
+/** The problems that every agent has while it starts. */
+const WHILE_STARTING: ReadonlySet<string> = new Set(["AgentMissing", "AgentStarting", "AgentPodNotReady"]);
+
+/** With an autoscaler, nodes join all the time. */
+export function tolerateStart(problem: FleetProblem, joining: ReadonlySet<string>): FleetProblem {
+  const isRoutine = WHILE_STARTING.has(problem.kind) && joining.has(problem.subject);
+  return isRoutine ? { ...problem, severity: "warning" } : problem;
+}
+
 /** Returns whether a replica has asked a client to leave so recently that the client may not have acknowledged since. */
 export function isMovingClients({ events }: ReplicaReport, nowMs: number): boolean {
   return events.some(({ kind, at }) => kind === "shed" && nowMs - Date.parse(at) <= MAX_UNAPPLIED_MS);
@@ -131,9 +140,33 @@ export function agentProblems({ hostname, nodeReport }: ClientView): FleetProble
   );
 }
 
+/** The notices that mean that a whole node does not follow policy. They concern every manifest. */
+const LAPSES: ReadonlySet<string> = new Set(["EnforcementPaused", "FrozenRules"]);
+
+export function severityOfNotice({ kind }: { readonly kind: string }): FleetProblem["severity"] {
+  return LAPSES.has(kind) ? "error" : "warning";
+}
+
+export function lapseProblems({ hostname, nodeReport }: ClientView): FleetProblem[] {
+  const notices = nodeReport?.notices?.listed.filter(({ kind }) => LAPSES.has(kind)) ?? [];
+  return notices.map(({ kind, message, remedy }) => error(kind, hostname, `Node ${hostname}: ${message}`, remedy));
+}
+
+/**
+ * This is a warning, because some nodes cannot run the agent, such as those of Windows or Fargate.
+ *
+ * @problem NodesExcluded Some nodes have pods, but the agent's node selector or affinity excludes them, so Bulrush
+ * enforces no policy for those pods. Remedy: Include the nodes in `agent.nodeSelector` and `agent.affinity`, or move
+ * the pods.
+ */
+export function excludedProblem(nodes: readonly string[]): FleetProblem {
+  const message = `Bulrush enforces no policy for the pods on ${formatList(nodes)}, which the agent's node selector excludes`;
+  return warning("NodesExcluded", "pods", message, "Run the agent there, or move the pods");
+}
+
 /** A kind that only newer agents know is a warning. */
 export function noticeProblems({ hostname, nodeReport }: ClientView): FleetProblem[] {
-  const notices = nodeReport?.notices?.listed.filter(({ kind }) => kind !== "UploadFailing") ?? [];
+  const notices = nodeReport?.notices?.listed.filter(({ kind }) => kind !== "UploadFailing" && !LAPSES.has(kind)) ?? [];
   return notices.map(({ kind, subject, message, remedy }) =>
     kind === "BlockedPod"
       ? error(kind, subject, `Node ${hostname}: ${message}`, remedy)

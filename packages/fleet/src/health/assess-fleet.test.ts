@@ -110,6 +110,12 @@ const failedClosed = (policies: readonly string[], omitted = 0) => {
   return matching(serving(agent("a", testReport({ rejected, omitted }))));
 };
 
+const noticing = (kind: string, overrides: Partial<ClientView> = {}) => {
+  const notices = { listed: [{ kind, subject: "node", message: "m", remedy: "r" }], omitted: 0 };
+  return serving(agent("a", { nodeReport: { ...agent("a").nodeReport, notices }, ...overrides } as ClientView));
+};
+const JOINING = inCluster({ unreadyAgents: [{ ...UNREADY, node: "a" }], joiningNodes: ["a"] });
+
 const cases: readonly [
   title: string,
   replicas: FleetFacts["replicas"],
@@ -118,6 +124,11 @@ const cases: readonly [
   facts?: Partial<FleetFacts>,
   scope?: HealthScope,
 ][] = [
+  ["a paused node", [noticing("EnforcementPaused")], "EnforcementPaused", false],
+  ["a rollout to a paused node", [matching(noticing("EnforcementPaused"))], "EnforcementPaused", false, {}, OWN],
+  ["pods on a node without an agent", [OK], "NodesExcluded", true, { excludedNodes: ["b"] }],
+  ["a joining node", [OK], "AgentPodNotReady", true, JOINING, { toleratesJoining: true }],
+  ["a joining node that is awaited", [OK], "AgentPodNotReady", false, JOINING],
   ["an agent that is moving between replicas", [OK, serving(agent("a", { appliedSequence: null }))], "", true],
   [
     "a node with only a tool or another stream",

@@ -5,9 +5,11 @@ import { isAgent, isEnforcingAgent, latestOfEach } from "./agent-connections.ts"
 import {
   agentProblems,
   duplicateAgent,
+  excludedProblem,
   isMovingClients,
   keptTaint,
   laggingAgent,
+  lapseProblems,
   MAX_UNAPPLIED_MS,
   missingAgents,
   noAgents,
@@ -15,6 +17,7 @@ import {
   omittedProblems,
   shadowAgent,
   startingAgent,
+  tolerateStart,
   unknownAgents,
   uploadProblems,
 } from "./agent-problems.ts";
@@ -76,6 +79,9 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
   // Unless every replica has responded, an absent agent may be connected to one that has not.
   const missing = new Set(isComplete ? absent : []);
   const tainted = isComplete ? (facts.taintedNodes ?? []).filter(isSelected) : [];
+  const excluded = (facts.excludedNodes ?? []).filter(
+    (node) => isSelected(node) && !byNode.has(node) && !shadows.has(node),
+  );
   const rejected = rejectedHosts(states).filter(isSelected);
   const bgp = assessBgp(states, isComplete ? [...expected] : [], isSelected);
   const usage = usageOf(states, clients);
@@ -85,7 +91,7 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
   const expectsNewConnections = !scope.isInstallation && states.some(({ report }) => isMovingClients(report, nowMs));
   // A replica that serves none of the named nodes does not affect their rollout. If it may, they are AgentsUnknown.
   const needsEveryReplica = scope.nodes === undefined || scope.manifests === undefined;
-  const all = [
+  const found = [
     // These come first, because they cause other problems.
     ...missingObjects(states, scope),
     ...discoveryProblems(facts, needsEveryReplica),
@@ -95,6 +101,8 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
     ...(nodes?.length === 0 && agents.length === 0 ? [noAgents(shadows.size > 0)] : []),
     ...(isComplete ? missingAgents(withoutAgent, unexpected, cluster) : unknownAgents(absent)),
     ...[...shadows].map((node) => shadowAgent(node, missing.has(node))),
+    ...[...processes, ...clients.filter(({ hostname }) => shadows.has(hostname))].flatMap(lapseProblems),
+    ...(excluded.length > 0 ? [excludedProblem(excluded)] : []),
     ...lagging.map(laggingAgent),
     ...[...byNode].flatMap(([node, connections]) => duplicateAgent(node, connections)),
     ...(expectsNewConnections ? [] : processes.flatMap(startingAgent)),
@@ -107,6 +115,8 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
     ...outgrownRequests(cluster, usage.size?.nodes ?? 0),
     ...ofObjects.map((problem) => withinScope(problem, scope)),
   ];
+  const joining = new Set(scope.toleratesJoining ? cluster.joiningNodes : []);
+  const all = found.map((problem) => tolerateStart(problem, joining));
   if (scope.manifests !== undefined) {
     pushAll(all, unlistedPolicies(processes, scope.manifests.policies));
     for (const replica of replicas) pushAll(all, rolloutProblems(replica, isEnforcing));

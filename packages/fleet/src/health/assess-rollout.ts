@@ -1,13 +1,14 @@
 /** The status of single policies, by the rules that `assessFleet` applies to the manifests of `wait`. */
 import { formatList, getOrInsert, pluralize, truncate } from "@bulrush/base";
 import { describeRollback, formatTimestamp } from "@bulrush/model";
+import { isPausedAgent } from "./agent-connections.ts";
 import { ANY_NAMESPACE, hasApplied, namespaceOfPolicy, unlistedNamespaces } from "./rollout-problems.ts";
 import type { PolicyVersion, Rollout } from "@bulrush/proto/admin";
 
 type Agent = Rollout["agents"][number];
 
 export interface PolicyStatus {
-  readonly reason: "Enforced" | "Pending" | "Rejected" | "FailedClosed" | "NotConfirmed" | "Unknown";
+  readonly reason: "Enforced" | "Pending" | "Paused" | "Rejected" | "FailedClosed" | "NotConfirmed" | "Unknown";
   /** One line that names nodes, and no object but the policy's own. */
   readonly message: string;
   /** The Unix time at which an unconfirmed change is reverted, if that is in the future. */
@@ -34,6 +35,10 @@ export class RolloutAssessment {
   readonly failures: ReadonlyMap<string, readonly Failure[]>;
   /** The namespaces about whose policies nothing can be said. */
   readonly unknownNamespaces: ReadonlySet<string>;
+  /** The nodes on which enforcement is paused. */
+  readonly paused: readonly string[];
+  /** True if some pods run on nodes that are not meant to have an agent. */
+  readonly hasExcludedPods: boolean;
   readonly #replicas: readonly (Rollout | undefined)[];
   readonly #nodes: readonly string[] | undefined;
   /** The distinct sequence numbers that each replica's agents have applied. */
@@ -49,6 +54,9 @@ export class RolloutAssessment {
       return rejected.map((rejection) => ({ agent, replica, ...rejection }));
     });
     const unlisted = agents.flatMap(({ agent }) => unlistedNamespaces(agent.nodeReport));
+    this.paused = agents.flatMap(({ agent }) => (isPausedAgent(agent) ? agent.hostname : []));
+    const connected = new Set(agents.map(({ agent }) => agent.hostname));
+    this.hasExcludedPods = replicas.some((each) => each?.excludedNodes?.some((node) => !connected.has(node)));
     this.#replicas = replicas;
     this.#nodes = replicas.find((each) => each?.nodes)?.nodes;
     this.#applied = replicas.map((each) => [...new Set(each?.agents.map((agent) => agent.appliedSequence ?? -1))]);
@@ -78,6 +86,8 @@ export class RolloutAssessment {
     const problem = versions.find((version) => version?.problem)?.problem;
     if (problem !== undefined) return { reason: "Rejected", message: `Rejected: ${bounded(problem)}` };
     if (this.#nodes === undefined) return { reason: "Unknown", message: "Unknown: Typha cannot be reached" };
+    if (this.paused.length > 0)
+      return { reason: "Paused", message: `Not enforced on ${nodeList(this.paused)}: enforcement is paused` };
     const sequences = versions.map((version) => version?.sequence ?? Number.POSITIVE_INFINITY);
     // The report of an agent that is behind describes an older version.
     const failed = this.failures.get(name)?.filter(({ agent, replica }) => hasApplied(agent, sequences[replica] ?? 0));
@@ -121,6 +131,8 @@ export class RolloutAssessment {
     const parts = [`Enforced on ${done} of ${pluralize(total, "node")}`];
     if (lagging.size > 0) parts.push(`lagging: ${nodeList(lagging)}`);
     if (absent.length > 0) parts.push(`${absence}: ${nodeList(absent)}`);
+    // Without their names, so that nodes which come and go cause no writes.
+    if (this.hasExcludedPods) parts.push("not on the nodes that are excluded from the agents");
     return { reason: done === total && total > 0 ? "Enforced" : "Pending", message: parts.join("; ") };
   }
 }

@@ -9,7 +9,7 @@ import type { FleetProblem, FleetView } from "@bulrush/proto/admin";
 export function outageEffect(connectedAgents: number): string {
   if (connectedAgents > 0)
     return "Running pods keep their policy. Some changes do not reach the agents, and no new agent is served";
-  return "Running pods keep their policy. New pods have no network, unless the cluster has no policy";
+  return "Running pods keep their policy. New pods do not start, unless the cluster has no policy";
 }
 
 /** A problem that is shown. Its severity is the highest among itself and the problems that follow from it. */
@@ -66,7 +66,7 @@ const FOLLOW_OUTAGE: ReadonlySet<string> = new Set([
 ]);
 
 const NO_UPDATES =
-  "The node keeps its rules, which block new pods unless the cluster has no policy. If no agent has run since it booted, it may enforce nothing";
+  "The node keeps its rules, and starts no new pods unless the cluster has no policy. If no agent has run since it booted, it may enforce nothing";
 const OTHERS_SERVE = "None on traffic while another replica is ready and has room";
 const NO_MANAGER =
   "None on traffic. Flows are not recorded, policies get no status, and reverted changes stay in the API";
@@ -74,7 +74,7 @@ const NO_MANAGER =
 /** The effects that hold while at least one Typha is ready. */
 const EFFECTS: Readonly<Record<string, string>> = {
   APIServerUnreachable:
-    "Running pods keep their policy. The nodes of an affected replica get no policy changes, and their new pods have no network, unless the cluster has no policy",
+    "Running pods keep their policy. The nodes of an affected replica get no policy changes, and their new pods do not start, unless the cluster has no policy",
   TyphaStarting: OTHERS_SERVE,
   TyphaStale: OTHERS_SERVE,
   TyphaNotReady: OTHERS_SERVE,

@@ -34,6 +34,8 @@ export interface ClusterFacts {
   readonly readyTyphas?: number;
   readonly unreadyTyphas: readonly (UnreadyPod & { readonly hasCrashed: boolean })[];
   readonly unreadyAgents: readonly (UnreadyPod & { readonly node: string })[];
+  /** The nodes that have just been added to the cluster, and whose first agent is starting. */
+  readonly joiningNodes?: readonly string[];
   /** Why some agents may not be up to date. */
   readonly pendingRollout?: string | undefined;
   /** The most nodes that the chart's resource requests cover. Undefined if the user has set them. */
@@ -53,4 +55,6 @@ export interface HealthScope {
   };
   /** Also requires up-to-date agents. The problems of single objects, which any tenant can cause, become warnings. */
   readonly isInstallation?: boolean;
+  /** Makes the starting agent of a joining node a warning. A caller that waits leaves this unset, to wait for that node. */
+  readonly toleratesJoining?: boolean;
 }

@@ -48,7 +48,7 @@ export function Isolation({ search }: { readonly search: string }): JSX.Element 
       )}
       <p class="dim">
         A workload is isolated if policy denies by default for all of its pods. Staged policies do not count. Bulrush
-        does not enforce this on a node in shadow mode or without an agent.
+        does not enforce this on a node that is paused, in shadow mode or without an agent.
       </p>
     </section>
   );

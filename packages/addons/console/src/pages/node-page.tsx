@@ -1,4 +1,12 @@
-import { assessFleet, bgpReports, clientLagMs, isAgent, isEnforcingAgent, omittedProblems } from "@bulrush/fleet";
+import {
+  assessFleet,
+  bgpReports,
+  clientLagMs,
+  isAgent,
+  isEnforcingAgent,
+  isPausedAgent,
+  omittedProblems,
+} from "@bulrush/fleet";
 import type { FleetState } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { GraphBar } from "../components/graph-bar.tsx";
@@ -59,7 +67,8 @@ function Agent({ node, state }: { readonly node: string; readonly state: FleetSt
       />
     );
   const lagMs = agent === undefined ? 0 : clientLagMs(agent);
-  const progress = lagMs > 0 ? `${formatDuration(lagMs)} behind` : "Up to date";
+  const currency = lagMs > 0 ? `${formatDuration(lagMs)} behind` : "Up to date";
+  const progress = agent !== undefined && isPausedAgent(agent) ? "Paused" : currency;
   return (
     <>
       {agent === undefined && <Stats items={[{ name: "Agent", value: "Not connected", tone: "bad" }]} />}
@@ -75,7 +84,7 @@ function Agent({ node, state }: { readonly node: string; readonly state: FleetSt
             {
               name: "Policy",
               value: isEnforcingAgent(agent) ? progress : "Not enforced",
-              tone: agents.lagging > 0 ? "bad" : "good",
+              tone: agents.lagging > 0 || isPausedAgent(agent) ? "bad" : "good",
             },
             {
               name: "Pods without enforcement",

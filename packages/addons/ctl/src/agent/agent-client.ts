@@ -15,16 +15,17 @@ export const SOCKET_OPTION: OptionSpec = {
 };
 
 /**
- * Sends a GET request to the local agent's admin socket. Returns the parsed JSON.
+ * Sends a request to the local agent's admin socket: a POST if it has a body. Returns the parsed JSON.
  *
  * @throws CtlError CTL_INPUT if the agent is unreachable or responds with a status other than 200.
  */
-export async function queryAgent<T>(args: Pick<Arguments, "get">, path: string): Promise<T> {
+export async function queryAgent<T>(args: Pick<Arguments, "get">, path: string, body?: string): Promise<T> {
   const socketPath = args.get("socket") ?? DEFAULT_SOCKET;
   let timer: NodeJS.Timeout | undefined;
   try {
     return await sendRequest({
       options: { socketPath, path, agent: false },
+      body,
       onAttempt: (request) => {
         timer = setTimeout(() => request.destroy(new Error(`no response within ${TIMEOUT_MS / 1000} s`)), TIMEOUT_MS);
       },
@@ -35,7 +36,8 @@ export async function queryAgent<T>(args: Pick<Arguments, "get">, path: string):
       },
     });
   } catch (error) {
-    throw inputError(`Failed to query the agent at ${socketPath}: ${messageOf(error)}${hintOf(error)}`, error);
+    const operation = body === undefined ? "query" : "change";
+    throw inputError(`Failed to ${operation} the agent at ${socketPath}: ${messageOf(error)}${hintOf(error)}`, error);
   } finally {
     clearTimeout(timer);
   }

@@ -126,6 +126,8 @@ const CASES: Record<string, Case[] | string> = {
     [manager, "-A", ...WIDE],
   ],
   wait: [[typha, "-f", extra, "--timeout", "1s"]],
+  pause: [[typha, TEXT]],
+  resume: [["--local", "--socket", join(root, TEXT)]],
   limits: [[typha]],
   diagnostics: [[join(root, TEXT, "bundle.tar.gz"), typha]],
   preflight: [invalid],

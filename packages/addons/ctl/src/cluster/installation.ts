@@ -12,6 +12,7 @@ import { kubernetesSettings, openKube, request } from "./connection.ts";
 export const TYPHA_PODS = "app.kubernetes.io/name=bulrush,k8s-app=calico-typha";
 export const MANAGER_PODS = "app.kubernetes.io/name=bulrush,k8s-app=bulrush-manager";
 export const AGENT_PODS = "app.kubernetes.io/name=bulrush,k8s-app in (bulrush-agent,bulrush-shadow)";
+export const ENFORCING_AGENT_PODS = "app.kubernetes.io/name=bulrush,k8s-app=bulrush-agent";
 
 const BINDING = "bulrush-typha";
 const DEFAULT_NAMESPACE = "kube-system";

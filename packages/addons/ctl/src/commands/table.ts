@@ -25,6 +25,16 @@ const MAIN: Groups = {
       load: async () => (await import("../fleet/wait.ts")).wait,
     },
     {
+      name: "pause",
+      summary: "Stop enforcing policy, on some nodes or on all",
+      load: async () => (await import("../pause/pause.ts")).pause,
+    },
+    {
+      name: "resume",
+      summary: "Enforce policy again after a pause",
+      load: async () => (await import("../pause/pause.ts")).resume,
+    },
+    {
       name: "limits",
       summary: "Check, plan or change Typha's connection limit",
       load: async () => (await import("../limits/limits.ts")).limits,

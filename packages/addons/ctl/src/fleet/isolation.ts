@@ -28,7 +28,7 @@ export async function readIsolation(manager: AdminClient | undefined): Promise<I
 /** Prints the totals, and the `limit` namespaces with the most open workloads. */
 export async function printIsolation(
   isolation: Isolation,
-  { agents, pods, usage }: FleetView,
+  { agents, pods, problems, usage }: FleetView,
   limit: number,
   io: CommandIo,
 ): Promise<void> {
@@ -38,7 +38,7 @@ export async function printIsolation(
   await out.write(`\nIsolation:    ${isolationSummary(namespaces)}\n`);
   if (namespaces.length === 0) return;
   const lacksAgents = agents.connected === 0 || agents.missing > 0 || usage.features.includes("shadow mode");
-  if (lacksAgents || pods.unprotected > 0)
+  if (lacksAgents || pods.unprotected > 0 || problems.some(({ kind }) => kind === "NodesExcluded"))
     await out.write("              This is what policy says. Bulrush may not be enforcing it on every pod.\n");
   const rows = mostOpenFirst(namespaces)
     .slice(0, limit)

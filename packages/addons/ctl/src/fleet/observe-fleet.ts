@@ -18,6 +18,7 @@ import type { Installation } from "../cluster/installation.ts";
 import { isReady, podName, unreadyReason, unreadyRemedy } from "../cluster/pods.ts";
 import { readDaemonSetState } from "../install/daemon-set-state.ts";
 import { type AdminClient, anyTypha, findTyphas, type Replicas } from "./admin-client.ts";
+import { findJoiningNodes } from "./joining-nodes.ts";
 import { reviewFailureOf } from "./review-failure.ts";
 
 /** The poll interval grows from the first to the second value, because a large fleet's state is large. */
@@ -173,10 +174,20 @@ async function readCluster({ transport, namespace }: Installation, typhas: reado
     }));
   try {
     const kube = new TypedKubeClient(transport);
-    const { unready, rolledOut, annotations } = await readDaemonSetState(kube, namespace, "bulrush-agent");
+    const agents = await readDaemonSetState(kube, namespace, "bulrush-agent");
+    const { unready, rolledOut, annotations } = agents;
+    const joiningNodes = await findJoiningNodes(transport, agents, Date.now());
     const pendingRollout = rolledOut ? undefined : "DaemonSet bulrush-agent has not finished its rollout";
     const sizedForNodes = Number(annotations["bulrush.io/sized-for-nodes"]) || undefined;
-    return { namespace, readyTyphas, unreadyTyphas, unreadyAgents: unready, pendingRollout, sizedForNodes };
+    return {
+      namespace,
+      readyTyphas,
+      unreadyTyphas,
+      unreadyAgents: unready,
+      joiningNodes,
+      pendingRollout,
+      sizedForNodes,
+    };
   } catch (error) {
     return { namespace, readyTyphas, unreadyTyphas, unreadyAgents: [], pendingRollout: messageOf(error) };
   }

@@ -101,7 +101,8 @@ export async function observeManager(
   const certificates = replicas.flatMap(({ certificate }) => certificate ?? []);
   for (const problem of certificateProblems(certificates, Date.now()))
     problems.push({ ...problem, severity: "warning" });
-  const durability = problems.some(isEphemeralStorage) ? " (ephemeral)" : "";
+  const place = replicas[0]?.node === undefined ? "" : ` on ${replicas[0].node} (no volume)`;
+  const durability = problems.some(isEphemeralStorage) ? " (ephemeral)" : place;
   const details = replicas[0] ? `, ${replicas[0].storage}${durability}, version ${replicas[0].version}` : "";
   // Outside a cluster, nothing says that a manager should run. An agent that expects one reports its failed uploads.
   if (installation === undefined)

@@ -51,7 +51,7 @@ export const status: Command = withOutputFormat({
     "Show the Typhas with their connections and limits, the manager, missing or lagging agents, pods that are blocked or on which policy cannot be enforced, rejected objects, BGP sessions and certificate expiry, and the cluster's size, versions and features in use. Causes come first, with their effect on traffic and a remedy. -o wide also lists the problems that follow from them, every problem instead of the first few of each kind, and the warning that the manager has no volume.",
     `With a manager, also show how many workloads of each namespace are isolated for ingress and for egress, which means that policy denies by default. The default format lists the ${MAX_SHOWN_NAMESPACES} namespaces with the most open workloads.`,
     "If you may create NetworkPolicies in the release's namespace, also check with a dry run that the API server reaches Typha's webhook.",
-    "Exits with 1 if any problem is an error, if no Typha responds, or if no agent is connected. Warnings do not affect the exit code. The manager's problems are warnings, unless policy status or the restore of expired changes cannot run.",
+    "Exits with 1 if any problem is an error, if no Typha responds, or if no agent is connected. Warnings do not affect the exit code. The starting agent of a node that joined in the last five minutes is a warning, unless you wait. The manager's problems are warnings, unless policy status or the restore of expired changes cannot run.",
     "On a standalone host, show the local agent's endpoints, failsafe ports and problems instead. A kubeconfig takes precedence, unless you set --socket or DATASTORE_TYPE=file. So does a Typha on the same host, unless you set --socket.",
   ],
   options: [
@@ -107,7 +107,9 @@ async function runStatus(args: Arguments, io: CommandIo, format: Format): Promis
     return 0;
   }
   const startMs = performance.now();
-  const { view, facts, installation, pods } = await awaitHealthy(args, io, timeoutMs, { scope: { isInstallation } });
+  const { view, facts, installation, pods } = await awaitHealthy(args, io, timeoutMs, {
+    scope: { isInstallation, toleratesJoining: timeoutMs === 0 },
+  });
   const failures = isInstallation
     ? await probe(await findInstallation(args, io), view.healthy, timeoutMs, isData ? { ...io, out: io.err } : io)
     : [];

@@ -37,6 +37,7 @@ const MAX_SHOWN_PER_KIND = 20;
 const SHOWN_WARNINGS: ReadonlySet<string> = new Set([
   "TyphaUnreachable",
   "AgentInShadowMode",
+  "NodesExcluded",
   "ChangePending",
   "ConnectionsKept",
   "DomainNamesIgnored",

@@ -44,9 +44,17 @@ export function verdictRecord(verdict: SourcedVerdict, withSteps: boolean): Reco
   };
 }
 
+const UNPROTECTED_KINDS: ReadonlySet<string> = new Set([
+  "UnprotectedPod",
+  "UnprotectedHost",
+  "UnmatchedHostEndpoint",
+  "EnforcementPaused",
+  "NodesExcluded",
+]);
+
 /** Returns whether a verdict may not be enforced, because a pod or host is unprotected. */
 function isUnprotected({ problems = [] }: SourcedVerdict): boolean {
-  return problems.some(({ kind }) => ["UnprotectedPod", "UnprotectedHost", "UnmatchedHostEndpoint"].includes(kind));
+  return problems.some(({ kind }) => UNPROTECTED_KINDS.has(kind));
 }
 
 /** Returns the pods of a flow whose traffic an agent drops, in whole or in part, for a reason other than policy. */

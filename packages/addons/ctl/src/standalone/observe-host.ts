@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { formatList, messageOf, printable, pushAll, sleep, systemClock } from "@bulrush/base";
 import type { KeyDigest, StandaloneReport } from "@bulrush/dataplane";
-import { errorProblem, unconfirmedChanges } from "@bulrush/fleet";
+import { errorProblem, severityOfNotice, unconfirmedChanges } from "@bulrush/fleet";
 import type { ComparedKV, FleetProblem } from "@bulrush/proto/admin";
 import { queryAgent } from "../agent/agent-client.ts";
 import type { Arguments } from "../cli/command.ts";
@@ -126,7 +126,7 @@ function assessHost(host: StandaloneReport, differing: readonly string[], nowMs:
   for (const { policy, reason } of host.rejected)
     add("PolicyFailedClosed", policy, `${policy} failed closed: ${reason}`, "Correct the policy");
   pushAll(problems, unconfirmedChanges(host.unconfirmed, nowMs));
-  for (const notice of host.notices ?? []) problems.push({ severity: "warning", ...notice });
+  for (const notice of host.notices ?? []) problems.push({ severity: severityOfNotice(notice), ...notice });
   return problems;
 }
 
