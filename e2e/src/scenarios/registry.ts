@@ -28,6 +28,7 @@ import { policyOnly } from "./policy-only.ts";
 import { randomKernel } from "./random-kernel.ts";
 import { realCluster } from "./real-cluster.ts";
 import { record } from "./record/scenario.ts";
+import { incidents } from "./incidents.ts";
 import { recordOnNode } from "./record-on-node.ts";
 import { release } from "./release/scenario.ts";
 import { revocation } from "./revocation/scenario.ts";
@@ -78,6 +79,7 @@ export const SCENARIOS: readonly Scenario[] = [
   alerts,
   guides,
   recordOnNode,
+  incidents,
   release,
   distributions,
   conformance,

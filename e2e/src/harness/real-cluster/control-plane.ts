@@ -88,10 +88,15 @@ async function startApiServer(sandbox: Sandbox, address: string): Promise<void> 
   await waitFor("the API server", () => sandbox.shell("kubectl get --raw /readyz"), CLUSTER_WAIT);
 }
 
-/** Replaces the API server by one that advertises another address of the control plane, and waits until its Service has only that. */
-export async function moveApiServer(sandbox: Sandbox, address: string): Promise<void> {
+/** Kills the API server, and starts it again. */
+export async function restartApiServer(sandbox: Sandbox, address: string = CONTROL_PLANE[0]): Promise<void> {
   await killDaemon(sandbox, "kube-apiserver");
   await startApiServer(sandbox, address);
+}
+
+/** Replaces the API server by one that advertises another address of the control plane, and waits until its Service has only that. */
+export async function moveApiServer(sandbox: Sandbox, address: string): Promise<void> {
+  await restartApiServer(sandbox, address);
   const command = "kubectl get endpointslice kubernetes -o jsonpath='{.endpoints[*].addresses[*]}'";
   await waitFor("the API server's new endpoint", async () => (await sandbox.shell(command)) === address, CLUSTER_WAIT);
 }

@@ -57,6 +57,8 @@ export async function troubleshooting(reader: Reader): Promise<void> {
   assert.match(await reader.followGuide("inspect-agent", { node }), /shop\/web[^]*Initial policy programming complete/);
   const variables = { FROM: "lab/intern", TO: "shop/web", PORT: "80" };
   assert.match(await reader.followGuide("explain-connection", { variables }), /deny by NetworkPolicy shop\/web/);
+  assert.match(await reader.followGuide("pause"), /paused on 2 of 2 nodes/);
+  assert.match(await reader.followGuide("resume"), /resumed on 2 of 2 nodes/);
   assert.match(await reader.followGuide("list-typha-endpoints"), /^calico-typha-\S+ +IPv4 +\S*5473/m);
   assert.equal(await reader.followGuide("check-agent-rbac"), "yes");
   assert.match(await reader.followGuide("list-typha-restarts"), /^calico-typha-\S+ +\d+ +\S+/m);

@@ -74,6 +74,9 @@ function bootScript(root: string | undefined): string {
     for directory in /run /dev/shm /var/{cache,lib,log,tmp}; do mount -t tmpfs tmpfs $directory; done
     mkdir -p /run/{lock,etc/{upper,work}} /var/lib/cni/results
     mount -t overlay -o lowerdir=${layer("/etc")},upperdir=/run/etc/upper,workdir=/run/etc/work overlay /etc
+    # Like /etc, this stands in for a disk. The agent would warn that a tmpfs loses the CNI gate.
+    mkdir -p /run/rancher/{upper,work} /var/lib/rancher
+    mount -t overlay -o lowerdir=/var/lib/rancher,upperdir=/run/rancher/upper,workdir=/run/rancher/work overlay /var/lib/rancher
     ${root === undefined ? "" : `mount -t overlay -o lowerdir=${layer("/usr")} overlay /usr`}
     mount -t sysfs sysfs /sys
     sysctl -q net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1 net.ipv6.conf.default.accept_dad=0`;

@@ -117,7 +117,7 @@ labTests(import.meta.filename, () => {
     assert.deepEqual([status, /not in shadow mode/.test(stderr)], [2, true]);
   });
 
-  test("a shadow agent is ready, says that it enforces nothing, and leaves Felix's ports free", options, async () => {
+  test("a shadow agent is ready, says that it programs no rules, and leaves Felix's ports free", options, async () => {
     // Leave the host as Felix does in iptables mode: with routes and connection tracking, but no table of that name.
     onHost(
       "nft flush ruleset; nft 'add table inet other; add chain inet other c { type filter hook forward priority 0; }; add rule inet other c ct state new'",
@@ -132,7 +132,7 @@ labTests(import.meta.filename, () => {
     // The previous test has run a shadow agent, whose files must not become part of the baseline.
     untouched = { ...hostState(), files: [] };
     await startShadow();
-    assert.match((await getInside(host(), SHADOW_HEALTH_PORT, "/readiness")).text, /Shadow mode: .* enforces nothing/);
+    assert.match((await getInside(host(), SHADOW_HEALTH_PORT, "/readiness")).text, /Shadow mode: .* programs no rules/);
     await waitFor("metrics are served", () => getInside(host(), SHADOW_METRICS_PORT, "/metrics"));
     assert.doesNotMatch(onHost("ss -Hltn"), /:909[19] /);
     assert.match(ctl("debug", "drift").stderr, /shadow mode/);
@@ -174,7 +174,7 @@ labTests(import.meta.filename, () => {
   test("bulrushctl wait does not count a shadow agent", options, () => {
     const { status, stderr } = ctl("wait", "-f", MANIFESTS, "--admin", ADMIN_URL, "--timeout", "0");
     assert.equal(status, 1);
-    assert.match(stderr, /The agent on node host-a is in shadow mode and enforces nothing/);
+    assert.match(stderr, /The agent on node host-a is in shadow mode and programs no rules/);
   });
 
   test("bulrushctl shadow exits with 2 while the agent is not in sync", options, async () => {

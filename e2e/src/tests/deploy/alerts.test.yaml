@@ -193,3 +193,14 @@ tests:
       - {series: bulrush_typha_ready, values: _x3 1x2 stale 1x30}
     promql_expr_test:
       - {expr: 'count_over_time(ALERTS{alertname="TyphaDown", alertstate="firing"}[30m])', eval_time: 30m, exp_samples: []}
+
+  - name: a paused node fires while Typha is down, and pods without an agent fire
+    interval: 1m
+    input_series:
+      - {series: 'bulrush_typha_ready{instance="a"}', values: 1x20 stale}
+      - {series: 'bulrush_typha_node_agent_problem{instance="a", node="gpu", reason="excluded"}', values: 1x20 stale}
+      - {series: 'bulrush_agent_pod_notices{instance="n", kind="EnforcementPaused"}', values: 0x20 1x10}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="NodesExcluded", alertstate="firing"})', eval_time: 16m, exp_samples: [{labels: '{}', value: 1}]}
+      - {expr: 'ALERTS{alertname="EnforcementPaused"}', eval_time: 16m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname="EnforcementPaused", alertstate="firing"})', eval_time: 28m, exp_samples: [{labels: '{}', value: 1}]}
