@@ -1,7 +1,7 @@
 /**
  * Incidents as an operator meets them, with real packets. A policy that denies everything is paused and resumed: for one
- * node, for all, with every Typha down, and across a reboot. A Deployment without probes then rolls out while an agent
- * cannot start and while every Typha is down, and the whole cluster restarts.
+ * node, for all, with every Typha down, and across a reboot. A Deployment without probes then rolls out while no agent
+ * runs and while every Typha is down. Finally, the API server and every node restart.
  */
 import assert from "node:assert/strict";
 import { waitFor } from "@bulrush/testkit";
@@ -142,7 +142,7 @@ async function restartEverything(cluster: Cluster): Promise<void> {
 
 export const incidents: Scenario = {
   name: "incidents",
-  summary: "Enforcement is paused and resumed, and a rollout keeps its Service while an agent or Typha is down",
+  summary: "Enforcement is paused and resumed, and a rollout keeps its Service while the agents or Typha are down",
   outsideLab: true,
   skip: skipWithoutRoot,
   run: ({ network = "ptp" }) =>
